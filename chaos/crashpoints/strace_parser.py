@@ -26,6 +26,7 @@ _DESCRIPTOR: Final = re.compile(
     r"^(?P<number>\d+|AT_FDCWD)<(?P<path>[^>]*)>(?P<gone>\(deleted\))?$"
 )
 _STRING: Final = re.compile(r'"((?:\\x[0-9a-f]{2})*)"')
+_THROUGH_DESCRIPTOR: Final = re.compile(r"^/proc/self/fd/(\d+)")
 _UNFINISHED: Final = " <unfinished ...>"
 _RESUMED: Final = re.compile(r"^<\.\.\. \w+ resumed>(?P<rest>.*)$")
 
@@ -103,6 +104,12 @@ class _Reader:
     offsets: dict[tuple[str, str], int] = field(default_factory=dict)
     """The current file offset, by descriptor and path."""
     unfinished_calls: dict[str, str] = field(default_factory=dict)
+    opened: dict[str, str] = field(default_factory=dict)
+    """The path that each descriptor was last opened with."""
+
+    def resolve(self, path: str) -> str:
+        """Return the real path of one that leads through an open folder."""
+        return _THROUGH_DESCRIPTOR.sub(lambda match: self.opened.get(match[1], match[0]), path)
 
     def parse_line(self, text: str) -> Iterator[Operation]:
         matched = _LINE.match(text)
@@ -131,7 +138,7 @@ class _Reader:
         match name:
             case "openat":
                 yield from self.parse_open(
-                    _joined(arguments[0], arguments[1]), arguments[2], result
+                    self.resolve(_joined(arguments[0], arguments[1])), arguments[2], result
                 )
             case "write":
                 yield from self.parse_write(arguments[0], _bytes(arguments[1])[:result])
@@ -150,13 +157,15 @@ class _Reader:
                 if path is not None:
                     yield Truncate(path, int(arguments[1]))
             case "rename":
-                yield Rename(_text(arguments[0]), _text(arguments[1]))
+                yield Rename(self.resolve(_text(arguments[0])), self.resolve(_text(arguments[1])))
             case "unlink" | "rmdir":
-                yield Remove(_text(arguments[0]))
+                yield Remove(self.resolve(_text(arguments[0])))
             case "unlinkat":
                 yield Remove(_joined(arguments[0], arguments[1]))
             case "mkdir":
                 yield MakeFolder(_text(arguments[0]))
+            case "mkdirat":
+                yield MakeFolder(_joined(arguments[0], arguments[1]))
             case _:
                 raise TraceParseError(
                     f"unsupported system call {name}: {arguments} = {result}{more}"
@@ -164,6 +173,7 @@ class _Reader:
 
     def parse_open(self, path: str, flags: str, descriptor: int) -> Iterator[Operation]:
         self.offsets[str(descriptor), path] = 0
+        self.opened[str(descriptor)] = path
         if "O_CREAT" in flags or "O_TRUNC" in flags:
             yield Create(path, "O_TRUNC" in flags)
         if "O_APPEND" in flags:

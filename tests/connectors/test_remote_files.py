@@ -139,6 +139,15 @@ async def test_a_file_is_written_whole_by_whichever_try(
     assert (server.root / "out/late/UA1").read_bytes() == b"x"
 
 
+async def test_a_write_removes_abandoned_uploads(server: FileServer, client: RemoteFiles) -> None:
+    old, recent = (f"swept/.{digit * 16}.part" for digit in "ab")
+    for name in (old, "swept/.foreign.part"):
+        os.utime(server.put(name, "x"), (10**9, 10**9))
+    server.put(recent, "x")
+    await do(client, "write", "path: swept/a")
+    assert server.names() == [recent, "swept/.foreign.part", "swept/a"]
+
+
 async def test_a_file_is_moved_once_and_over_no_other(
     server: FileServer, client: RemoteFiles
 ) -> None:

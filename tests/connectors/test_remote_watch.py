@@ -191,6 +191,21 @@ async def test_a_file_overwritten_with_the_same_size_and_time_is_read(
     assert (server.names(), cluster.groups) == (["done/flights-1.csv"], {})
 
 
+async def test_a_successor_finds_markers_that_have_no_folder(
+    server: FileServer, client: RemoteFiles
+) -> None:
+    server.put(".molecule", "blocks the folder")
+    cluster = Cluster()
+    for content in ("a\n1\n", "a\n1\n2\n"):
+        server.put("flights-1.csv", content)
+        await live(client, cluster)
+    cluster.finished = True
+    await live(client, cluster, dies_at=7)
+    await live(client, cluster)
+    assert cluster.values() == [{"a": "1"}, {"a": "2"}]
+    assert (server.names(), cluster.groups) == (["done/flights-1.csv"], {})
+
+
 async def test_a_file_that_is_too_large_to_copy_goes_to_failed_and_holds_up_nothing(
     server: FileServer, client: RemoteFiles
 ) -> None:

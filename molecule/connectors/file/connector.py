@@ -1,7 +1,8 @@
 """The `file` connector: a folder on the node's file system.
 
 Invariant: no path escapes the root, whether through `..`, a link or an absolute name. No path
-reaches the node's own files, wherever the root is.
+reaches the node's own files, wherever the root is. A checked path is used only through a
+`PinnedFolder`, so a link that appears after the check is not followed.
 """
 
 import asyncio
@@ -16,6 +17,8 @@ from typing import BinaryIO, Final, Protocol
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.file.directories import PinnedFolder, open_no_follow
+from molecule.connectors.file.leftovers import SweepSchedule
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
@@ -69,6 +72,7 @@ class File:
         self.root = Path(settings.text("root"))
         self.file_bytes_max = settings.integer("file_bytes_max")
         self.record_bytes_max = settings.integer("record_bytes_max")
+        self.sweeps = SweepSchedule()
         if not self.root.is_absolute():
             raise InvalidConfig("root: must be an absolute path")
 
@@ -168,11 +172,12 @@ def stat_regular_file(path: Path, name: str) -> os.stat_result | None:
 
 
 def open_regular_file(path: Path, name: str) -> BinaryIO:
-    """Open a regular file for reading.
+    """Open a regular file for reading, given its real path.
 
     Raises `StepError` for anything else, such as a folder or a pipe that could block forever.
     """
-    handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+    folder = PinnedFolder(path.parent)
+    handle = open_no_follow(folder.path / path.name, os.O_RDONLY | os.O_NONBLOCK)
     if not stat.S_ISREG(os.fstat(handle).st_mode):
         os.close(handle)
         raise not_a_file_error(name)

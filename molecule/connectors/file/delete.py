@@ -15,7 +15,7 @@ from molecule.connectors.file.connector import (
     check_name,
     stat_regular_file,
 )
-from molecule.connectors.file.directories import sync_folder
+from molecule.connectors.file.directories import PinnedFolder, sync_folder
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
@@ -104,7 +104,8 @@ class FileDelete(BaseDelete):
             file = None if status is None else FileInfo.from_stat(name, status)
             reply = deletion_reply(name, file, stamp)
             if reply.values[0]["deleted"]:
-                path.unlink(missing_ok=True)
+                folder = PinnedFolder(path.parent)
+                (folder.path / path.name).unlink(missing_ok=True)
             if path.parent.exists():
                 await asyncio.to_thread(sync_folder, path.parent)
         except OSError as error:

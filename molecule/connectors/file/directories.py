@@ -1,15 +1,55 @@
-"""Directory helpers: rename without overwriting, and make directory entries durable."""
+"""Directory helpers: pin a folder, rename without overwriting, and make entries durable."""
 
 import ctypes
 import errno
 import os
+import weakref
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 _AT_FDCWD: Final = -100
 """The kernel's marker for paths that are relative to the working directory."""
 _RENAME_NOREPLACE: Final = 1
+_PIN_FLAGS: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW
+_FILE_MODE: Final = 0o666
 _UNSUPPORTED_ERRNOS: Final = frozenset({errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP})
+
+
+class PinnedFolder:
+    """An open folder, which a symbolic link that is swapped in later cannot redirect.
+
+    `path` leads to the folder for as long as this object is referenced. There is no `close`,
+    because a thread that has timed out may still be using it.
+    """
+
+    def __init__(self, real_path: Path, *, create: bool = False) -> None:
+        """Open a path that has no links. Raises `NotADirectoryError` if it now has one."""
+        handle = os.open("/", _PIN_FLAGS)
+        for name in real_path.parts[1:]:
+            try:
+                inner = _open_folder(handle, name, create=create)
+            finally:
+                os.close(handle)
+            handle = inner
+        weakref.finalize(self, os.close, handle)
+        self.path = Path(f"/proc/self/fd/{handle}")
+
+
+def _open_folder(parent: int, name: str, *, create: bool) -> int:
+    try:
+        return os.open(name, _PIN_FLAGS, dir_fd=parent)
+    except FileNotFoundError:
+        if not create:
+            raise
+    with suppress(FileExistsError):
+        os.mkdir(name, dir_fd=parent)
+    return os.open(name, _PIN_FLAGS, dir_fd=parent)
+
+
+def open_no_follow(path: str | Path, flags: int) -> int:
+    """Open a file like `os.open`, unless its last component is a symbolic link."""
+    return os.open(path, flags | os.O_NOFOLLOW, _FILE_MODE)
 
 
 def rename_no_replace(source: Path, target: Path) -> None:

@@ -12,6 +12,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, FileInfo, as_step_error, check_name
+from molecule.connectors.file.directories import PinnedFolder
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -141,7 +142,8 @@ class FileList(BaseList):
         directory = client.resolve(folder) if folder else client.real_root
         files: list[FileInfo] = []
         hidden = NODE.names_in(directory)
-        with os.scandir(directory) as entries:
+        pinned = PinnedFolder(directory)
+        with os.scandir(pinned.path) as entries:
             for entry in entries:
                 if entry.name in hidden or not matches_pattern(entry.name, pattern):
                     continue

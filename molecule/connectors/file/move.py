@@ -33,6 +33,7 @@ from molecule.connectors.file.connector import (
     stat_regular_file,
 )
 from molecule.connectors.file.directories import (
+    PinnedFolder,
     make_root,
     rename_no_replace,
     sync_folder,
@@ -176,22 +177,25 @@ class FileMove(BaseMove):
         if target_status is not None and not is_same and not self.replaces:
             raise already_exists_error(to)
         make_root(client.real_root)
-        target.parent.mkdir(parents=True, exist_ok=True)
+        PinnedFolder(target.parent, create=True)
+        folder = PinnedFolder(source.parent)
         try:
-            os.setxattr(source, _ATTRIBUTE, mark, follow_symlinks=False)
+            os.setxattr(folder.path / source.name, _ATTRIBUTE, mark, follow_symlinks=False)
         except OSError:  # Not all file systems have extended attributes.
             stamped = stamped_request(request, call, source_info, target_info)
             return _MovePlan(source, target, has_both_names=is_same, stamped=stamped)
         return _MovePlan(source, target, has_both_names=is_same)
 
     def _execute(self, move: _MovePlan, to: str) -> None:
+        old, new = PinnedFolder(move.source.parent), PinnedFolder(move.target.parent)
+        source, target = old.path / move.source.name, new.path / move.target.name
         if move.has_both_names:
-            move.source.unlink(missing_ok=True)
+            source.unlink(missing_ok=True)
         elif self.replaces:
-            move.source.replace(move.target)
+            source.replace(target)
         else:
             try:
-                rename_no_replace(move.source, move.target)
+                rename_no_replace(source, target)
             except FileExistsError:
                 raise already_exists_error(to) from None
 

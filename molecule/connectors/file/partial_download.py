@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.connectors.file.connector import File, as_step_error
-from molecule.connectors.file.directories import make_root, sync_parents
+from molecule.connectors.file.directories import PinnedFolder, open_no_follow, sync_parents
+from molecule.connectors.file.write import open_destination
 
 _HASH_LENGTH: Final = 16
 _VERSION_LENGTH_MAX: Final = 100
@@ -29,7 +30,6 @@ _NO_VERSION: Final = "~"
 character, so it cannot collide with an encoded `ETag`.
 """
 _RANDOM_BYTES: Final = 8
-_MODE: Final = 0o666
 
 
 @dataclass(slots=True)
@@ -37,6 +37,7 @@ class PartialFile:
     """An incomplete download. Its methods block, raise `StepError` and are not thread-safe."""
 
     target: Path
+    folder: PinnedFolder
     root: Path
     stem: str
     """The common prefix of this effect's temporary file names."""
@@ -54,13 +55,11 @@ class PartialFile:
 
         Raises `OSError`.
         """
-        make_root(client.real_root)
-        target = client.resolve(name)
-        target.parent.mkdir(parents=True, exist_ok=True)
+        target, folder = open_destination(client, name)
         digest = hashlib.sha256(f"{key}\0{name}".encode()).hexdigest()[:_HASH_LENGTH]
         stem = f".{digest}-"
         partial = cls(
-            target, client.real_root, stem, target.parent / f"{stem}{_NO_VERSION}{_SUFFIX}"
+            target, folder, client.real_root, stem, folder.path / f"{stem}{_NO_VERSION}{_SUFFIX}"
         )
         for path in partial._temporary_files():
             version = _decode_version(path.name.removeprefix(stem).removesuffix(_SUFFIX))
@@ -85,19 +84,19 @@ class PartialFile:
             name = _encode_version(version) if version else ""
             self.version = version if name else ""
             name = name or f"{_NO_VERSION}{secrets.token_hex(_RANDOM_BYTES)}"
-            path = self.target.parent / f"{self.stem}{name}{_SUFFIX}"
+            path = self.folder.path / f"{self.stem}{name}{_SUFFIX}"
             for other in self._temporary_files():
                 if other != path:
                     other.unlink(missing_ok=True)
             self.path, self.size_bytes, self._digest = path, 0, hashlib.sha256()
             self.is_resumed = False
             # Do not truncate, because an earlier attempt may still be writing the same bytes.
-            os.close(os.open(path, os.O_WRONLY | os.O_CREAT, _MODE))
+            os.close(open_no_follow(path, os.O_WRONLY | os.O_CREAT))
 
     def append(self, content: bytes) -> None:
         """Append `content` to the file."""
         with self._disk_errors():
-            with self.path.open("r+b") as file:
+            with open(self.path, "r+b", opener=open_no_follow) as file:
                 file.seek(self.size_bytes)
                 file.write(content)
             self._digest.update(content)
@@ -111,14 +110,14 @@ class PartialFile:
 
     def sync(self) -> None:
         """Truncate the completed file to its size and flush it to disk."""
-        with self._disk_errors(), self.path.open("r+b") as file:
+        with self._disk_errors(), open(self.path, "r+b", opener=open_no_follow) as file:
             file.truncate(self.size_bytes)
             os.fsync(file.fileno())
 
     def rename(self) -> None:
         """Rename the file to its target. Call this immediately after the fencing check."""
         with self._disk_errors():
-            self.path.replace(self.target)
+            self.path.replace(self.folder.path / self.target.name)
 
     def sync_directories(self) -> None:
         """Make the rename durable."""
@@ -136,12 +135,12 @@ class PartialFile:
     def _temporary_files(self) -> list[Path]:
         return sorted(
             path
-            for path in self.target.parent.iterdir()
+            for path in self.folder.path.iterdir()
             if path.name.startswith(self.stem) and path.name.endswith(_SUFFIX)
         )
 
     def _hash_existing(self) -> None:
-        with self.path.open("rb") as file:
+        with open(self.path, "rb", opener=open_no_follow) as file:
             while piece := file.read(_READ_BYTES):
                 self._digest.update(piece)
                 self.size_bytes += len(piece)

@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -20,13 +21,19 @@ from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.records import CHARSETS, FORMATS
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file import leftovers
 from molecule.connectors.file.connector import File, as_step_error, check_name
-from molecule.connectors.file.directories import make_root, sync_parents
+from molecule.connectors.file.directories import (
+    PinnedFolder,
+    make_root,
+    open_no_follow,
+    sync_parents,
+)
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 
 _HASH_LENGTH: Final = 16
-_MODE: Final = 0o666
 
 
 FIELDS: Final[Mapping[str, Field]] = {
@@ -102,15 +109,24 @@ class FileWrite(BaseWrite):
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
         """Write the file and make its content and name durable."""
         name, content = request.body["path"], request.body["content"]
+        temporary = temporary_name(call.effect_key, name)
+        folder = None
         try:
             async with asyncio.timeout(call.timeout_s):
-                temporary, path = await asyncio.to_thread(
-                    _write_temporary, client, name, content, call.effect_key
-                )
+                path, folder = await asyncio.to_thread(open_destination, client, name)
+                await asyncio.to_thread(_write_temporary, folder, temporary, content)
             call.before_send()
-            _rename(temporary, path)
+            # Run on the event loop, so that nothing can intervene between the fencing check and the
+            # rename.
+            (folder.path / temporary).replace(folder.path / path.name)
             await asyncio.to_thread(sync_parents, path, client.real_root)
         except OSError as error:
+            # After a timeout the disk may hang. The deletion is fenced, because the next attempt
+            # uses the same name.
+            if folder is not None and not isinstance(error, TimeoutError):
+                with suppress(OSError, StepError):
+                    call.before_send()
+                    (folder.path / temporary).unlink()
             raise as_step_error(error, name) from None
         return Reply(detail=f"{name}: {len(content)} bytes")
 
@@ -125,21 +141,21 @@ def temporary_name(key: str, name: str) -> str:
     return f".{digest}.part"
 
 
-def _write_temporary(client: File, name: str, content: bytes, key: str) -> tuple[Path, Path]:
+def open_destination(client: File, name: str) -> tuple[Path, PinnedFolder]:
+    """Return the real path of a file to write and its folder, which is created if it is missing."""
     make_root(client.real_root)
     path = client.resolve(name)
-    path.parent.mkdir(parents=True, exist_ok=True)
-    temporary = path.parent / temporary_name(key, name)
+    folder = PinnedFolder(path.parent, create=True)
+    if client.sweeps.is_due(str(path.parent)):
+        leftovers.sweep(folder.path)
+    return path, folder
+
+
+def _write_temporary(folder: PinnedFolder, name: str, content: bytes) -> None:
     # Do not truncate on open. A thread of an earlier attempt may resume late, which is harmless
     # only if it just writes the same bytes.
-    with os.fdopen(os.open(temporary, os.O_WRONLY | os.O_CREAT, _MODE), "wb") as file:
+    with os.fdopen(open_no_follow(folder.path / name, os.O_WRONLY | os.O_CREAT), "wb") as file:
         file.write(content)
         file.truncate()
         file.flush()
         os.fsync(file.fileno())
-    return temporary, path
-
-
-def _rename(temporary: Path, path: Path) -> None:
-    # Run on the event loop, so that nothing can intervene between the fencing check and the rename.
-    temporary.replace(path)

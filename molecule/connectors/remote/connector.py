@@ -23,6 +23,7 @@ from molecule.connectors.file.connector import (
     check_name,
     not_a_file_error,
 )
+from molecule.connectors.file.leftovers import SweepSchedule
 from molecule.connectors.support.target_errors import no_answer, refused
 from molecule.connectors.support.unreachable import unreachable
 from molecule.expression.expression import data_error
@@ -76,8 +77,13 @@ class Session(Protocol):
         """
         ...
 
-    def list_files(self, folder: str, matches: Callable[[str], bool]) -> AsyncIterator[FileInfo]:
-        """Yield the entries directly in `folder` whose name satisfies `matches`."""
+    def list_files(
+        self, folder: str, matches: Callable[[str], bool], *, hidden: bool = False
+    ) -> AsyncIterator[FileInfo]:
+        """Yield the entries directly in `folder` whose name satisfies `matches`.
+
+        Without `hidden`, the server may omit names that start with a dot.
+        """
         ...
 
     async def stat(self, path: str) -> FileInfo | None:
@@ -197,6 +203,7 @@ class RemoteFiles(ABC):
         self.port = settings.integer("port")
         self.user = settings.text("user")
         self.address = f"{self.host}:{self.port}"
+        self.sweeps = SweepSchedule()
         self._slots = asyncio.Semaphore(settings.integer("pool"))
         self._idle: dict[Login, asyncio.TimerHandle] = {}
 

@@ -10,7 +10,7 @@ import errno
 import re
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.config import Config
@@ -148,11 +148,17 @@ class _FtpSession:
             return str(await self._client.get_current_directory())
 
     async def list_files(
-        self, folder: str, matches: Callable[[str], bool]
+        self, folder: str, matches: Callable[[str], bool], *, hidden: bool = False
     ) -> AsyncIterator[FileInfo]:
         with _translate_errors():
             await self._client.command(f"CWD {folder}", "2xx")
-            lines = await self._list_lines("MLSD" if self._supports_mlst else "LIST")
+        lines: list[str] = []
+        if hidden and not self._supports_mlst:
+            # The option is common but not standard. Other servers refuse it or list nothing.
+            with suppress(PermissionError), _translate_errors():
+                lines = await self._list_lines("LIST -a")
+        with _translate_errors():
+            lines = lines or await self._list_lines("MLSD" if self._supports_mlst else "LIST")
         if self._supports_mlst:
             for line in filter(str.strip, lines):
                 path, facts = self._client.parse_mlsx_line(line)

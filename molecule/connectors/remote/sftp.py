@@ -181,8 +181,9 @@ class _SftpSession:
         return str(resolved)
 
     async def list_files(
-        self, folder: str, matches: Callable[[str], bool]
+        self, folder: str, matches: Callable[[str], bool], *, hidden: bool = False
     ) -> AsyncIterator[FileInfo]:
+        del hidden  # SFTP always lists them.
         with _translate_errors():
             async for entry in self._client.scandir(folder):
                 name = str(entry.filename)

@@ -7,6 +7,7 @@ from typing import Final
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
+from molecule.connectors.file.leftovers import is_abandoned, is_temporary
 from molecule.connectors.file.write import FIELDS, BaseWrite, temporary_name
 from molecule.connectors.remote.connector import RemoteFiles
 from molecule.model.errors import StepError
@@ -65,7 +66,20 @@ class RemoteWrite(BaseWrite):
             if temporary is not None and error.error_code != "timed_out":
                 await _remove_temporary(client, temporary, call)
             raise
+        if client.sweeps.is_due(folder := path.rpartition("/")[0]):
+            await _sweep(client, folder, call)
         return Reply(detail=f"{name}: {len(content)} bytes")
+
+
+async def _sweep(client: RemoteFiles, folder: str, call: CallContext) -> None:
+    """Try to delete abandoned uploads, in a part of the time that the call has left."""
+    left_s = call.deadline - asyncio.get_running_loop().time()
+    with suppress(OSError, StepError):
+        async with asyncio.timeout(min(_CLEANUP_TIMEOUT_S, left_s / 4)), client.login() as login:
+            listing = login.session.list_files(folder or "/", is_temporary, hidden=True)
+            for file in [file async for file in listing]:
+                if file.is_file and is_abandoned(file.modified_ns):
+                    await login.session.delete(f"{folder}/{file.name}", before_send=lambda: None)
 
 
 async def _remove_temporary(client: RemoteFiles, path: str, call: CallContext) -> None:

@@ -56,6 +56,10 @@ class WatchedFolder(Protocol):
         """Return the files directly in `folder` by name. Raises `NotFound` if it is missing."""
         ...
 
+    async def hidden_names(self, prefix: str) -> list[str]:
+        """Return the names in the root that start with `prefix`, which starts with a dot."""
+        ...
+
     async def stat(self, name: str) -> FileVersion | None:
         """Return the current version of a file, or None if it does not exist."""
         ...

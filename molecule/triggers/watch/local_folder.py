@@ -27,6 +27,10 @@ class LocalFolder:
         """Return the files directly in `folder`."""
         return await asyncio.to_thread(_files, self._root / folder)
 
+    async def hidden_names(self, prefix: str) -> list[str]:
+        """Return the names in the root that start with `prefix`."""
+        return [name for name in await self.files() if name.startswith(prefix)]
+
     async def stat(self, name: str) -> FileVersion | None:
         """Return the current version of a file, or None if it does not exist."""
         return await asyncio.to_thread(_stat, self._root / name)

@@ -11,7 +11,7 @@ from typing import Final
 from molecule.model.errors import NotFound
 from molecule.triggers.watch.folder_scanner import WatchedFolder
 
-MARKER_PREFIX: Final = ".molecule"
+_PREFIX: Final = ".molecule"
 _PARTIAL_SUFFIX: Final = ".part"
 
 
@@ -20,19 +20,18 @@ class Markers:
 
     def __init__(self, folder: WatchedFolder, environment: str, process: str) -> None:
         self._folder = folder
-        self._subfolder = f"{MARKER_PREFIX}/{environment}.{process}"
-        self._flat_prefix = f"{MARKER_PREFIX}.{environment}.{process}."
+        self._subfolder = f"{_PREFIX}/{environment}.{process}"
+        self._flat_prefix = f"{_PREFIX}.{environment}.{process}."
         self._is_flat = False
         self._paths: dict[str, str] = {}
 
     async def load(self) -> list[str]:
         """Return the keys of the markers that earlier runs left, and delete incomplete ones."""
-        with suppress(NotFound):
+        with suppress(NotFound, NotADirectoryError, PermissionError):
             for key in await self._folder.files(self._subfolder):
                 self._paths[key] = f"{self._subfolder}/{key}"
-        for name in await self._folder.files():
-            if name.startswith(self._flat_prefix):
-                self._paths[name.removeprefix(self._flat_prefix)] = name
+        for name in await self._folder.hidden_names(self._flat_prefix):
+            self._paths[name.removeprefix(self._flat_prefix)] = name
         for key in [key for key in self._paths if key.endswith(_PARTIAL_SUFFIX)]:
             await self.remove(key)
         return sorted(self._paths)

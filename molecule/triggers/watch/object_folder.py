@@ -48,6 +48,10 @@ class ObjectFolder:
             each.name: _to_version(each) for each in objects_in_folder(folder, listing["objects"])
         }
 
+    async def hidden_names(self, prefix: str) -> list[str]:
+        """Return the names in the root that start with `prefix`."""
+        return [name for name in await self.files() if name.startswith(prefix)]
+
     async def stat(self, name: str) -> FileVersion | None:
         """Return the current version of an object, or None if it does not exist."""
         async with _store_request(name):

@@ -14,7 +14,6 @@ from molecule.triggers.watch.folder_scanner import (
     FileVersion,
     copy_to_temp_file,
 )
-from molecule.triggers.watch.markers import MARKER_PREFIX
 
 _RESPONSE_TIMEOUT_S: Final = 60
 """Timeout for a response, or for the next chunk of a file."""
@@ -30,10 +29,9 @@ class RemoteFolder:
     async def files(self, folder: str = "") -> Mapping[str, FileVersion]:
         """Return the files directly in `folder`.
 
-        In the root, only markers and matching files are listed, because some servers need one
-        request per file.
+        In the root, only matching files are listed, because some servers need one request per file.
         """
-        matches = _match_all if folder else self._is_listed
+        matches = _match_all if folder else self._matches
         async with self._login() as (login, timeout):
             versions = {}
             try:
@@ -51,6 +49,17 @@ class RemoteFolder:
                 )
                 raise NotFound(message) from None
             return versions
+
+    async def hidden_names(self, prefix: str) -> list[str]:
+        """Return the names in the root that start with `prefix`."""
+        async with self._login() as (login, timeout):
+
+            def matches(name: str) -> bool:
+                _extend_timeout(timeout)
+                return name.startswith(prefix)
+
+            listing = login.session.list_files(login.root, matches, hidden=True)
+            return [file.name async for file in listing]
 
     async def stat(self, name: str) -> FileVersion | None:
         """Return the current version of a file, or None if it does not exist."""
@@ -97,9 +106,6 @@ class RemoteFolder:
         async with self._login() as (login, _):
             if await _stat_file(login, name) is not None:
                 await login.session.delete(await login.resolve_file(name), before_send=_no_fencing)
-
-    def _is_listed(self, name: str) -> bool:
-        return self._matches(name) or name.startswith(f"{MARKER_PREFIX}.")
 
     @asynccontextmanager
     async def _login(self) -> AsyncIterator[tuple[Login, asyncio.Timeout]]:

@@ -236,7 +236,8 @@ async def test_two_files_of_one_effect_key_keep_their_contents(tmp_path: Path) -
         """While the first one is about to get its name, the second one is written."""
 
         def __call__(self) -> None:
-            write._write_temporary(client, "late/UA2.json", b"another", "order-7")
+            other = write.temporary_name("order-7", "late/UA2.json")
+            (tmp_path / "late" / other).write_bytes(b"another")
 
     await step.perform(client, request, a_call("order-7", fence=Beside()))
     assert (tmp_path / "late/UA1.json").read_bytes() == b'{"name":"UA1"}'

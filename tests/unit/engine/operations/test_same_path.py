@@ -21,6 +21,7 @@ from tests.fakes.dispatching_execution import PayloadReplica
 from tests.fakes.distributed_execution import DistributedExecution
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Never
+from tests.unit.rehearsal.case_runner import problems
 
 COMPLETED, FAILED = ExecutionState.COMPLETED, ExecutionState.FAILED
 REGISTRY = discover(extensions=False)
@@ -143,3 +144,9 @@ def test_memory_is_bounded_and_the_latest_writes_are_kept(monkeypatch):
         written.add(WrittenFile("w", str(number), "a", str(number)))
         assert len(written.listed) <= 6
     assert all(written.conflict(WrittenFile("w", path, "b", "x")) for path in ("17", "18", "19"))
+
+
+def test_an_offline_test_run_fails_too():
+    files = {"connections/c.yaml": "connection: c\nconnector: file\n"}
+    case = "input: [{n: 1}, {n: 2}]\nexpect: {state: FAILED, error: same_path, effects: []}"
+    assert problems(f"- {write()}", case, head="trigger: {type: manual}\n", files=files) == []
