@@ -126,6 +126,9 @@ class AsyncCursor:
     async def executemany(self, statement: str, values: Any) -> None:
         self._cursor.executemany(statement, values)
 
+    async def fetchmany(self, size: int) -> list[tuple[Any, ...]]:
+        return [row for _ in range(size) if (row := self._cursor.fetchone()) is not None]
+
     async def fetchall(self) -> list[tuple[Any, ...]]:
         found: list[tuple[Any, ...]] = self._cursor.fetchall()
         return found

@@ -101,7 +101,7 @@ class SqlCall:
                 connection, call.effect_key
             ):
                 rows: list[dict[str, Any]] | None = await stored_results.load_result(
-                    client, connection, call.effect_key
+                    client.dialect, connection, call.effect_key
                 )
                 return Reply(shape_output(rows or [], self._rows), "already done")
             result = await client.dialect.call(connection, self._routine, request.body)
@@ -116,5 +116,5 @@ class SqlCall:
                 )
             values = shape_output(rows, self._rows)
             if self._exactly_once:
-                await stored_results.store_result(client, connection, call.effect_key, rows)
+                await stored_results.store_result(client.dialect, connection, call.effect_key, rows)
         return Reply(values, f"{len(rows)} rows")

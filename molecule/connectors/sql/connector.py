@@ -12,10 +12,13 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
+import structlog
+
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.dialects.base import (
     TLS_MODES,
     WRITING_OPTION,
@@ -43,6 +46,8 @@ if TYPE_CHECKING:
     from sqlalchemy.engine import ExceptionContext
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
+_log = structlog.get_logger(__name__)
+
 _SQLITE: Final = re.compile(r"sqlite:///(?P<path>[^?]+)")
 _SERVER_DIALECTS: Final[Mapping[str, type[Postgresql | Mysql | Oracle | SqlServer]]] = {
     "postgresql": Postgresql,
@@ -61,6 +66,9 @@ _WRITER: Final = re.compile(r"[A-Za-z0-9._-]{1,63}")
 _POOL_MAX: Final = 100
 _TEST_TIMEOUT_S: Final = 10
 _CLOSE_GRACE_S: Final = 0.04
+_CLEANUP_TIMEOUT_S: Final = 2.0
+_CLAIMED_OPTION: Final = "molecule_effect_key"
+"""The execution option that holds the effect key which a transaction has claimed."""
 _ROWS_MAX: Final = 1_000_000
 
 
@@ -125,6 +133,11 @@ def _cautions(settings: Config) -> tuple[str, ...]:
                 minimum=1,
                 maximum=_ROWS_MAX,
             ),
+            "keep_effects": Field.duration(
+                "How long after an execution's start the database keeps its `exactly_once` "
+                "records, at least `7d`. After that, its `exactly_once` steps fail.",
+                default="400d",
+            ),
         },
         addresses=("url", "password"),
         cautions=_cautions,
@@ -140,6 +153,9 @@ class Sql:
         self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
         self._engine: AsyncEngine | None = None
         self._guard = guard_of(credential)
+        self._keep_effects_ms = settings.duration_ms("keep_effects")
+        if self._keep_effects_ms < effect_expiry.KEEP_MS_MIN:
+            raise InvalidConfig("keep_effects: must be at least 7d")
 
     async def open(self) -> None:
         """Create the connection pool. The first call connects."""
@@ -203,6 +219,24 @@ class Sql:
     @asynccontextmanager
     async def write_transaction(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
         """Start a write transaction, run the fencing check, and commit after the block."""
+        async with self._transaction(call) as connection:
+            yield connection
+            key = _claimed_key(connection)
+        if key is not None and effect_expiry.is_cleanup_due(key):
+            await self._delete_expired_effects(call)
+
+    async def _delete_expired_effects(self, call: CallContext) -> None:
+        """Clean up in a part of the call's remaining time. A failure does not fail the call."""
+        timeout_s = min(_CLEANUP_TIMEOUT_S, _remaining_s(call) / 2)
+        cleanup = CallContext(call.effect_key, timeout_s, call.deadline, lambda: None)
+        try:
+            async with self._transaction(cleanup) as connection:
+                await effect_expiry.delete_expired(self.dialect, connection, self._keep_effects_ms)
+        except StepError as error:
+            _log.warning("effect_keys_not_deleted", database=self._target, reason=error.message)
+
+    @asynccontextmanager
+    async def _transaction(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
         committing = False
         try:
             async with (
@@ -213,7 +247,11 @@ class Sql:
                 await connection.execution_options(**{WRITING_OPTION: True})
                 await self.dialect.begin_writing(connection, _remaining_s(call))
                 call.before_send()
-                yield connection
+                try:
+                    yield connection
+                except Exception as failure:
+                    await self._check_rolled_back(connection, failure, call)
+                    raise
                 committing = True
                 await _commit(connection)
         except Exception as failure:
@@ -226,6 +264,29 @@ class Sql:
                     sent=committing,
                 ) from failure
             raise self._classify_error(failure, committing=committing) from failure
+
+    async def _check_rolled_back(
+        self, connection: "AsyncConnection", failure: Exception, call: CallContext
+    ) -> None:
+        """Raise an error that prevents a blind retry if a failed step has left writes behind."""
+        if not isinstance(self.dialect, Mysql) or connection.invalidated:
+            return
+        error = self._classify_error(failure, committing=False)
+        if not isinstance(error, StepError) or not await self.dialect.keeps_failed_writes(
+            connection
+        ):
+            return
+        error_class = error.error_class
+        if call.is_once:
+            error_class = ErrorClass.TRANSIENT_UNKNOWN
+        elif _claimed_key(connection) is not None:
+            error_class = ErrorClass.PERMANENT
+        raise StepError(
+            f"{error.message}. Some rows were written and cannot be rolled back, because their "
+            "table has no transactions; check the table, and run `ALTER TABLE ... ENGINE = InnoDB`",
+            error_class=error_class,
+            error_code="partly_written",
+        ) from failure
 
     @asynccontextmanager
     async def read_only(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
@@ -268,7 +329,11 @@ class Sql:
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
         """Claim an effect key in the current transaction; return False if already claimed."""
-        return await self.dialect.claim_effect_key(connection, key)
+        if not await self.dialect.claim_effect_key(connection, key):
+            return False
+        await effect_expiry.check_not_expired(self.dialect, connection, key)
+        await connection.execution_options(**{_CLAIMED_OPTION: key})
+        return True
 
     async def columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:
         """Return the type of each column of a table.
@@ -380,10 +445,15 @@ def _explain_own_table(error: StepError, statement: str) -> StepError:
     return StepError(
         f"{error.message}. Molecule needs the table {table[0]} to write each row once: allow the "
         f"connection's user to create tables, or have an administrator create it{definition} "
-        "and grant SELECT and INSERT on it",
+        "and grant SELECT and INSERT on it, and DELETE for its cleanup",
         error_class=error.error_class,
         error_code=error.error_code,
     )
+
+
+def _claimed_key(connection: "AsyncConnection") -> str | None:
+    blocking = connection.sync_connection
+    return blocking.get_execution_options().get(_CLAIMED_OPTION) if blocking else None
 
 
 def _read_writer(settings: Config) -> str:

@@ -126,7 +126,9 @@ class SqlInsert:
             filled = await self._insert_returning(client, connection, rows)
             result = filled if is_list else filled[0]
             if self._exactly_once:
-                await stored_results.store_result(client, connection, call.effect_key, result)
+                await stored_results.store_result(
+                    client.dialect, connection, call.effect_key, result
+                )
         return Reply((result,), f"{len(rows)} rows")
 
     async def _reply_for_repeat(
@@ -136,7 +138,7 @@ class SqlInsert:
         if not self._returning:
             return Reply(({"rows": 0, "repeated": True},), detail)
         return Reply(
-            (await stored_results.load_result(client, connection, call.effect_key),), detail
+            (await stored_results.load_result(client.dialect, connection, call.effect_key),), detail
         )
 
     async def _insert_returning(

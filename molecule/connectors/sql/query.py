@@ -62,7 +62,9 @@ class SqlQuery:
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
         async with client.read_only(call) as connection:
-            result = await client.dialect.run_statement(connection, self._statement, request.body)
+            result = await client.dialect.run_statement(
+                connection, self._statement, request.body, client.rows_max + 1
+            )
             rows = await read_rows(result, client.dialect, rows_max=client.rows_max)
         if rows is None:
             raise StepError(

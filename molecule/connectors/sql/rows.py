@@ -20,7 +20,9 @@ from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult, TableClause
+    from sqlalchemy import TableClause
+
+    from molecule.connectors.sql.dialects.first_rows import Result
 
 EXACTLY_ONCE: Final = Field.boolean(
     "Record the write's idempotency key (the effect key) in the database, in the same "
@@ -121,7 +123,7 @@ def table_clause(name: str, columns: Collection[str]) -> "TableClause":
 
 
 async def read_rows(
-    result: "CursorResult[Any]", dialect: Dialect, *, rows_max: int
+    result: "Result", dialect: Dialect, *, rows_max: int
 ) -> list[dict[str, Any]] | None:
     """Return the result's rows as documents, or None if there are more than `rows_max`.
 

@@ -12,6 +12,7 @@ from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
 _QUOTED: Final = re.compile(r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|--[^\n]*|/\*.*?\*/", re.DOTALL)
+_SELECT: Final = re.compile(r"[\s(]*(?:SELECT|WITH|VALUES|TABLE)\b", re.IGNORECASE)
 _SUMMARY_LENGTH: Final = 120
 _PLACEHOLDER: Final = re.compile(rf"{_QUOTED.pattern}|(?<![:\w]):([A-Za-z_]\w*)", re.DOTALL)
 """Also matches literals and comments, so that their colons are skipped."""
@@ -25,6 +26,7 @@ class Statement:
         self.summary = " ".join(source.split())[:_SUMMARY_LENGTH]
         """The statement on one line, truncated for display."""
         self.source = source
+        self.is_select = _SELECT.match(_QUOTED.sub(" ", source)) is not None
         matches = [match for match in _PLACEHOLDER.finditer(source) if match[1]]
         starts = [*(match.start() for match in matches), len(source)]
         self.head = source[: starts[0]]
@@ -62,6 +64,12 @@ class Statement:
                     field=f"parameters.{name}",
                 )
         return dict(mark_bytes(evaluated, document.value))
+
+
+def without_terminator(sql: str) -> str:
+    """Remove the semicolon that may end a statement."""
+    masked = _QUOTED.sub(lambda quoted: " " * len(quoted[0]), sql)
+    return sql[: masked.index(";")] if ";" in masked else sql
 
 
 def _escape(sql: str) -> str:

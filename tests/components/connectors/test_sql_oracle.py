@@ -93,7 +93,6 @@ async def test_tables_of_keys_are_made_before_anything_is_written(
 
     client, database = await a_database(monkeypatch, bare)
     await performed(client, UPSERT, {"flight": "A"})
-    await performed(client, UPSERT, {"flight": "B"})
     made = database.sent_with_prefix("CREATE TABLE")
     assert [each.split()[2] for each in made] == [
         "molecule_effects",
@@ -103,6 +102,8 @@ async def test_tables_of_keys_are_made_before_anything_is_written(
     assert database.sent.index(made[-1]) < database.sent.index(
         database.sent_with_prefix("INSERT")[0]
     )
+    await performed(client, UPSERT, {"flight": "B"})
+    assert database.sent_with_prefix("CREATE TABLE") == made * 2, "they are still missing"
     await client.close()
 
 

@@ -45,6 +45,12 @@ class ReusedCursor:
         self.rowcount, self._is_finished = self._cursor.rowcount, True
         return rows
 
+    async def fetchmany(self, size: int) -> Any:
+        """Return the next rows of the statement."""
+        rows = await self._cursor.fetchmany(size)
+        self._is_finished = len(rows) < size
+        return rows
+
     async def close(self) -> None:
         """Keep the driver's cursor for the next statement, or close it if it is unfinished."""
         cursor, self._cursor = self._cursor, None

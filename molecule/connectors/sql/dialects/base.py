@@ -21,9 +21,11 @@ if TYPE_CHECKING:
     from sqlalchemy import ColumnElement, CursorResult, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
+    from molecule.connectors.sql.dialects.first_rows import Result
     from molecule.connectors.sql.statement import Statement
 
 EFFECTS_TABLE: Final = "molecule_effects"
+ANSWERS_TABLE: Final = "molecule_answers"
 WRITING_OPTION: Final = "molecule_write"
 """The execution option that marks the connection of a write transaction."""
 TLS_MODES: Final = ("prefer", "verify", "require", "off")
@@ -115,9 +117,16 @@ class Dialect(Protocol):
         ...
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: "Statement", values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
-        """Run a statement from a process definition, converting its parameters."""
+        self,
+        connection: "AsyncConnection",
+        statement: "Statement",
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> "Result":
+        """Run a statement from a process definition, converting its parameters.
+
+        If `limit` is given, the statement only reads, and rows beyond the limit are not needed.
+        """
         ...
 
     async def call(

@@ -12,8 +12,14 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import mysql_errors, mysql_routines, mysql_statements
+from molecule.connectors.sql.dialects import (
+    first_rows,
+    mysql_errors,
+    mysql_routines,
+    mysql_statements,
+)
 from molecule.connectors.sql.dialects.base import (
+    ANSWERS_TABLE,
     EFFECTS_TABLE,
     ServerSettings,
     insert_returning,
@@ -44,6 +50,11 @@ _TRANSACTIONAL_STATEMENT: Final = re.compile(
     r"(?:\s|--[^\n]*\n|/\*(?!M?!).*?\*/)*(?:INSERT|UPDATE|DELETE|REPLACE|SELECT|WITH)\b",
     re.DOTALL | re.IGNORECASE,
 )
+_CLAIM: Final = f"""
+    INSERT INTO {EFFECTS_TABLE} (effect_key)
+    SELECT :key FROM dual WHERE NOT EXISTS (SELECT 1 FROM {ANSWERS_TABLE} WHERE false)
+"""  # noqa: S608 - constants
+"""Names both tables, so that it fails before any write if either was dropped."""
 _LOCKS: Final = "molecule_locks"
 _RELEASE: Final = "DO RELEASE_ALL_LOCKS()"
 
@@ -124,6 +135,17 @@ class Mysql:
         """Roll back the read-only transaction."""
         await connection.rollback()
 
+    async def keeps_failed_writes(self, connection: "AsyncConnection") -> bool:
+        """Roll back, and return whether a table without transactions has kept its changes."""
+        from sqlalchemy import exc
+
+        try:
+            await connection.exec_driver_sql("ROLLBACK")
+            warnings = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
+        except exc.SQLAlchemyError:
+            return False
+        return any(row["Code"] == mysql_errors.INCOMPLETE_ROLLBACK for row in warnings)
+
     async def _set_session_limits(
         self, connection: "AsyncConnection", remaining_s: float, *, read_only: int
     ) -> None:
@@ -147,20 +169,16 @@ class Mysql:
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
         """Claim the key by inserting it into the effects table, creating that if necessary."""
-        from sqlalchemy import exc, text
+        from sqlalchemy import exc
 
-        if not self._has_tables:
-            await self._create_tables(connection)
-        try:
-            await connection.execute(
-                text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:key)"),  # noqa: S608 - a constant
-                {"key": key.encode()},
-            )
-        except exc.IntegrityError as failure:
-            if mysql_errors.error_number(failure) != mysql_errors.DUPLICATE:
-                raise
-            return False
-        return True
+        if self._has_tables:
+            try:
+                return await _claim(connection, key)
+            except exc.DBAPIError as failure:
+                if mysql_errors.error_number(failure) != mysql_errors.NO_TABLE:
+                    raise
+        await self._create_tables(connection)
+        return await _claim(connection, key)
 
     async def _create_tables(self, connection: "AsyncConnection") -> None:
         """Create the effects table and the results table together.
@@ -171,7 +189,7 @@ class Mysql:
         await self.lock_row(connection, EFFECTS_TABLE)
         for name, extra_column in (
             (EFFECTS_TABLE, "applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP"),
-            ("molecule_answers", f"answer {self.text_type}"),
+            (ANSWERS_TABLE, f"answer {self.text_type}"),
         ):
             if not await self.read_columns(connection, name):
                 await connection.exec_driver_sql(
@@ -234,11 +252,15 @@ class Mysql:
             )
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
         """Run a statement. A write fails if the server misreads a parameter."""
         converted = statement_values(values, exact_fractions=is_writing(connection))
-        return await mysql_statements.run_statement(connection, statement, converted)
+        return await mysql_statements.run_statement(connection, statement, converted, limit)
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
@@ -264,6 +286,18 @@ class Mysql:
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify a database error by its error number."""
         return mysql_errors.classify_error(error_, committing=committing)
+
+
+async def _claim(connection: "AsyncConnection", key: str) -> bool:
+    from sqlalchemy import exc, text
+
+    try:
+        await connection.execute(text(_CLAIM), {"key": key.encode()})
+    except exc.IntegrityError as failure:
+        if mysql_errors.error_number(failure) != mysql_errors.DUPLICATE:
+            raise
+        return False
+    return True
 
 
 async def _insert_and_select(

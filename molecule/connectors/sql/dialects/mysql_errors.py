@@ -11,6 +11,7 @@ from molecule.model.errors import StepError
 
 DUPLICATE: Final = 1062
 NO_TABLE: Final = 1146
+INCOMPLETE_ROLLBACK: Final = 1196
 NO_SAVEPOINT: Final = 1305
 
 _ROLLED_BACK: Final = frozenset({1213, 1020, 3101})

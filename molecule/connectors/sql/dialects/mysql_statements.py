@@ -9,14 +9,13 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import mysql_errors
+from molecule.connectors.sql.dialects import first_rows, mysql_errors
 from molecule.connectors.sql.dialects.base import is_writing
 from molecule.connectors.sql.dialects.mysql_values import to_utc
 from molecule.connectors.sql.statement import Statement
 from molecule.expression.expression import data_error
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ZONED_TIMESTAMP: Final = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|[+-]\d\d:?\d\d)")
@@ -25,13 +24,16 @@ _SAVEPOINT: Final = "SAVEPOINT molecule_statement"
 
 
 async def run_statement(
-    connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-) -> "CursorResult[Any]":
+    connection: "AsyncConnection",
+    statement: Statement,
+    values: Mapping[str, Any],
+    limit: int | None,
+) -> first_rows.Result:
     """Run a statement, and run it again in UTC if the server rejects a timestamp's zone.
 
     A timestamp cannot be converted in advance, because it may be meant for a string column.
     """
-    from sqlalchemy import exc, text
+    from sqlalchemy import exc
 
     driver: Any = (await connection.get_raw_connection()).driver_connection
     values = dict(values)
@@ -44,14 +46,16 @@ async def run_statement(
         await connection.exec_driver_sql(_SAVEPOINT)
     while True:
         try:
-            result = await connection.execute(text(statement.render()), values)
+            result = await first_rows.execute(
+                connection, statement.render(), values, limit, must_disconnect=True
+            )
         except exc.DBAPIError as failure:
             is_wrong_value = mysql_errors.error_number(failure) in _WRONG_VALUE
             misread = _misread(values, [mysql_errors.error_message(failure)])
             if not (is_wrong_value and zoned & misread.keys()):
                 raise
         else:
-            if not driver.has_warnings:
+            if connection.invalidated or not driver.has_warnings:
                 return result
             shown = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
             misread = _misread(

@@ -12,12 +12,14 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import (
+    first_rows,
     keyword_checks,
     oracle_errors,
     oracle_routines,
     oracle_values,
 )
 from molecule.connectors.sql.dialects.base import (
+    ANSWERS_TABLE,
     EFFECTS_TABLE,
     ServerSettings,
     is_writing,
@@ -43,6 +45,7 @@ _NO_COMMIT: Final = "ALTER SESSION DISABLE COMMIT IN PROCEDURE"
 """Makes a COMMIT inside a procedure fail, because it could not be rolled back."""
 _CONNECT_S: Final = 10
 _LOCK_SLOTS: Final = 256
+_HAS_TABLES: Final = "molecule_has_tables"
 _LOCKS_TABLE: Final = "molecule_locks"
 _LOCK_SLOTS_QUERY: Final = f"SELECT LEVEL - 1 AS place FROM dual CONNECT BY LEVEL <= {_LOCK_SLOTS}"  # noqa: S608 - a constant
 _COLUMNS: Final = """
@@ -70,7 +73,6 @@ class Oracle:
                 "require or off, and put the matching port in the url"
             )
         self._server = server
-        self._has_tables = False
 
     def create_engine(self) -> "AsyncEngine":
         """Create the connection pool without connecting."""
@@ -124,6 +126,7 @@ class Oracle:
     async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
         """Start a transaction whose statements the driver aborts on timeout."""
         await connection.begin()
+        connection.info[_HAS_TABLES] = False  # They may have been dropped since the last write.
         await _set_timeout(connection, remaining_s)
 
     async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
@@ -157,12 +160,12 @@ class Oracle:
         """Create all bookkeeping tables now, because a later CREATE would commit midway."""
         from sqlalchemy import exc
 
-        if self._has_tables:
+        if connection.info.get(_HAS_TABLES):
             return
         key = f"(effect_key {self.key_type} PRIMARY KEY"
         for name, columns in (
             (EFFECTS_TABLE, f"{key}, applied_at TIMESTAMP DEFAULT SYS_EXTRACT_UTC(SYSTIMESTAMP))"),
-            ("molecule_answers", f"{key}, answer {self.text_type})"),
+            (ANSWERS_TABLE, f"{key}, answer {self.text_type})"),
             (_LOCKS_TABLE, f"(place PRIMARY KEY) AS {_LOCK_SLOTS_QUERY}"),
         ):
             if not await self.read_columns(connection, name):
@@ -171,7 +174,7 @@ class Oracle:
                 except exc.DBAPIError as failure:
                     if oracle_errors.error_number(failure) != oracle_errors.NAME_TAKEN:
                         raise  # `NAME_TAKEN` means another session just created it.
-        self._has_tables = True
+        connection.info[_HAS_TABLES] = True
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the type of each column in lower case, with whole numbers as `integer`."""
@@ -230,13 +233,15 @@ class Oracle:
             )
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
         """Run a statement. The server converts strings by the session's formats."""
-        from sqlalchemy import text
-
         converted = statement_values(values, exact_fractions=is_writing(connection))
-        return await connection.execute(text(statement.render()), converted)
+        return await first_rows.execute(connection, statement.render(), converted, limit)
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]

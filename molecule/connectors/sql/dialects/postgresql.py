@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import postgresql_parameters, postgresql_results
+from molecule.connectors.sql.dialects import first_rows, postgresql_parameters, postgresql_results
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
@@ -47,8 +47,10 @@ _UNNAMED_STATEMENTS: Final = {
 }
 _LIMITS: Final = """
     SELECT set_config('statement_timeout', :left, true), set_config('lock_timeout', :lock, true),
-        set_config('idle_in_transaction_session_timeout', :idle, true)
+        set_config('idle_in_transaction_session_timeout', :idle, true),
+        to_regclass(:effects) IS NOT NULL AS has_effects_table
 """
+_HAS_EFFECTS_TABLE: Final = "molecule_has_effects_table"
 _DEFINITE_CLASSES: Final = ("08", "53", "57", "40")
 _DEFINITE_STATES: Final = frozenset({"55P03", "25P03", "0A000"})
 _COMPLETION_UNKNOWN: Final = "40003"
@@ -74,7 +76,6 @@ class Postgresql:
 
     def __init__(self, server: ServerSettings) -> None:
         self._server = server
-        self._has_effects_table = False
         self._is_behind_pooler = False
         self._types = TypeCatalog()
 
@@ -174,13 +175,15 @@ class Postgresql:
             "idle": _IDLE_TIMEOUT_MS,
         }
         named = {name: str(milliseconds) for name, milliseconds in limits.items()}
-        await connection.execute(text(_LIMITS), named)
+        # Asking here saves a round trip. The answer holds for this transaction only.
+        result = await connection.execute(text(_LIMITS), named | {"effects": EFFECTS_TABLE})
+        connection.info[_HAS_EFFECTS_TABLE] = result.one().has_effects_table
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
         """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import text
 
-        if not self._has_effects_table:
+        if not connection.info[_HAS_EFFECTS_TABLE]:
             await self._create_effects_table(connection)
         result = await connection.execute(
             text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:key) ON CONFLICT DO NOTHING"),  # noqa: S608 - a constant
@@ -191,21 +194,15 @@ class Postgresql:
     async def _create_effects_table(self, connection: "AsyncConnection") -> None:
         from sqlalchemy import text
 
-        result = await connection.execute(
-            text("SELECT to_regclass(:name) IS NOT NULL"), {"name": EFFECTS_TABLE}
-        )
-        if not result.scalar():
-            # Concurrent attempts to create the table would conflict, so serialize them.
-            await self.lock_row(connection, EFFECTS_TABLE)
-            await connection.execute(
-                text(
-                    f"CREATE TABLE IF NOT EXISTS {EFFECTS_TABLE} "
-                    f"(effect_key {self.key_type} PRIMARY KEY, "
-                    "applied_at timestamptz NOT NULL DEFAULT now())"
-                )
+        # Concurrent attempts to create the table would conflict, so serialize them.
+        await self.lock_row(connection, EFFECTS_TABLE)
+        await connection.execute(
+            text(
+                f"CREATE TABLE IF NOT EXISTS {EFFECTS_TABLE} "
+                f"(effect_key {self.key_type} PRIMARY KEY, "
+                "applied_at timestamptz NOT NULL DEFAULT now())"
             )
-            return
-        self._has_effects_table = True
+        )
 
     async def read_columns(
         self, connection: "AsyncConnection", table: str
@@ -248,10 +245,16 @@ class Postgresql:
         return await postgresql_parameters.call(connection, self._types, routine, values)
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
         """Run a statement, converting each parameter to the type that the server expects."""
-        return await postgresql_parameters.run_statement(connection, self._types, statement, values)
+        return await postgresql_parameters.run_statement(
+            connection, self._types, statement, values, limit
+        )
 
     def value(self, name: str, value: Any, declared: PostgresqlType) -> "Any | ColumnElement[Any]":
         """Return an expression that casts the value's string form to the column's type."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.postgresql_types import TEXT, PostgresqlType, TypeCatalog
 from molecule.connectors.sql.dialects.postgresql_values import as_text
-from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -36,13 +36,18 @@ async def run_statement(
     catalog: TypeCatalog,
     statement: Statement,
     values: Mapping[str, Any],
+    limit: int | None,
 ) -> "CursorResult[Any]":
     """Run a statement with its parameters."""
     from sqlalchemy import text
 
     types = await _parameter_types(connection, catalog, statement)
     texts = {name: _parameter_text(name, value, types[name]) for name, value in values.items()}
-    return await connection.execute(text(statement.render(lambda n: types[n].cast(n))), texts)
+    sql = statement.render(lambda name: types[name].cast(name))
+    if limit is not None and statement.is_select:
+        # A cursor would also limit the rows, but it rules out a parallel plan.
+        sql = f"SELECT * FROM (\n{without_terminator(sql)}\n) AS result LIMIT {limit}"  # noqa: S608 - the process's own statement
+    return await connection.execute(text(sql), texts)
 
 
 async def call(

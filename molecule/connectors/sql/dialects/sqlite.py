@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connectors.sql.dialects import first_rows
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     WRITING_OPTION,
@@ -179,16 +180,18 @@ class Sqlite:
         """Accept any statement, because DDL is transactional too."""
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
         """Run a statement. A number that SQLite cannot hold is sent as its digits."""
-        from sqlalchemy import text
-
         converted = {
             name: str(value) if isinstance(value, decimal.Decimal) else value
             for name, value in statement_values(values, exact_fractions=False).items()
         }
-        return await connection.execute(text(statement.render()), converted)
+        return await first_rows.execute(connection, statement.render(), converted, limit)
 
     async def call(
         self,

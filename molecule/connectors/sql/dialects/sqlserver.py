@@ -12,12 +12,14 @@ from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import (
+    first_rows,
     keyword_checks,
     sqlserver_errors,
     sqlserver_routines,
     sqlserver_values,
 )
 from molecule.connectors.sql.dialects.base import (
+    ANSWERS_TABLE,
     EFFECTS_TABLE,
     ServerSettings,
     insert_returning,
@@ -85,7 +87,6 @@ class SqlServer:
                 "ca: the SQL Server driver uses only the system trust store; add your CA there"
             )
         self._server = server
-        self._has_tables = False
 
     def create_engine(self) -> "AsyncEngine":
         """Create the connection pool without connecting."""
@@ -162,8 +163,7 @@ class SqlServer:
         """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import text
 
-        if not self._has_tables:
-            await self._create_tables(connection)
+        await self._create_tables(connection)
         count = (await connection.execute(text(_CLAIM), {"effect_key": key})).rowcount
         if count < 0:
             message = "the server did not report whether the effect key is new (NOCOUNT is on)"
@@ -171,19 +171,15 @@ class SqlServer:
         return count == 1
 
     async def _create_tables(self, connection: "AsyncConnection") -> None:
-        """Create missing bookkeeping tables in the current transaction.
-
-        This transaction may still roll back, so the tables are cached as existing only when a later
-        call finds them.
-        """
-        await self.lock_row(connection, EFFECTS_TABLE)
-        self._has_tables = True
+        """Create missing bookkeeping tables in the current transaction."""
         for name, extra_column in (
             (EFFECTS_TABLE, "applied_at DATETIME2 DEFAULT SYSUTCDATETIME()"),
-            ("molecule_answers", f"answer {self.text_type}"),
+            (ANSWERS_TABLE, f"answer {self.text_type}"),
         ):
+            if await self.read_columns(connection, name):
+                continue
+            await self.lock_row(connection, EFFECTS_TABLE)
             if not await self.read_columns(connection, name):
-                self._has_tables = False
                 # A nonclustered index allows keys about twice as long.
                 await connection.exec_driver_sql(
                     f"CREATE TABLE {name} "
@@ -233,13 +229,15 @@ class SqlServer:
             )
 
     async def run_statement(
-        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
         """Run a statement. The server converts strings to the types that they meet."""
-        from sqlalchemy import text
-
         converted = statement_values(values, exact_fractions=is_writing(connection))
-        return await connection.execute(text(statement.render()), converted)
+        return await first_rows.execute(connection, statement.render(), converted, limit)
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
