@@ -40,6 +40,7 @@ class PictureTime:
 
     local: datetime
     offset: str
+    has_time: bool
 
 
 def parse(text: str, picture: str) -> PictureTime:
@@ -64,7 +65,7 @@ def parse(text: str, picture: str) -> PictureTime:
     microsecond = int(parts.get("f", "0")[:3].ljust(3, "0")) * 1000
     minute, second = int(parts.get("m", 0)), int(parts.get("s", 0))
     local = datetime(year, month, day, hour, minute, second, microsecond)  # noqa: DTZ001
-    return PictureTime(local, parts.get("Z", ""))
+    return PictureTime(local, parts.get("Z", ""), not parts.keys().isdisjoint("HhmsfZ"))
 
 
 def _month_number(name: str) -> int:

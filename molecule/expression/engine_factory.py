@@ -1,7 +1,7 @@
 """Create an expression engine from a JSONata library and Molecule's added functions."""
 
 from molecule.config import Limits
-from molecule.expression import decimal_functions, time_functions, value_functions
+from molecule.expression import decimal_functions, list_functions, time_functions, value_functions
 from molecule.expression.engine import Compiler, CpuClock, Engine, EvaluationLimits
 from molecule.expression.library import Library
 from molecule.model.errors import InvalidConfig
@@ -18,6 +18,7 @@ def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None
         *time_functions.functions(),
         *value_functions.functions(limits.expression_function_bytes_max),
         *(time_functions.strict_overrides() if name == "jlens" else ()),
+        *(list_functions.overrides() if name == "jlens" else ()),
         *(value_functions.lossless_overrides() if name == "jlens" else ()),
     )
     return Library(

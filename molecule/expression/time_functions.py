@@ -24,17 +24,37 @@ _ZONE: Final = re.compile(r"[A-Z][A-Za-z0-9_+-]*(?:/[A-Za-z0-9_+-]+)*")
 """Matches time zone names, except those that mean the machine's local zone or count leap
 seconds.
 """
+_OFFSET_MARKER: Final = re.compile(r"\[\[|\[\s*[Zz]")
+_WEST_WITH_MINUTES: Final = re.compile(r"-(\d\d)(?!00)([0-5]\d)")
+_ENDS_WEST: Final = re.compile(r"-\d\d:([0-5]\d)\Z")
+_ISO_PICTURE: Final = "[Y0001]-[M01]-[D01]T[H01]:[m01]:[s01].[f001][Z01:01t]"
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MILLISECOND: Final = timedelta(milliseconds=1)
+_WEST: Final = "\ue000"
+"""Marks an offset whose sign must be changed. JSONata is off by an hour for ones like -0330."""
+_FORMAT_PLACED: Final = f"""
+function($place) {{
+  $_fromMillis($place.ms, $place.picture, $place.offset)
+    ~> $replace("{_WEST}+", "-") ~> $replace("{_WEST}GMT+", "GMT-")
+}}
+"""
 _FORMAT_TIME: Final = """
-function($at, $picture, $zone) {(
-  $_place := $_placed($at, $picture, $zone);
-  $fromMillis($_place.ms, $picture, $_place.offset)
-)}
+function($at, $picture, $zone) { $_format_placed($_placed($at, $picture, $zone)) }
+"""
+_FROM_MILLIS: Final = """
+function($ms, $picture, $offset)<n-s?s?:s> {
+  $exists($ms) and $exists($offset) and $contains($offset, /^-\\d\\d(?!00)[0-5]\\d$/)
+    ? $_format_placed($_placed_west($ms, $picture, $offset))
+    : $_fromMillis($ms, $picture, $offset)
+}
+"""
+_NOW: Final = """
+function($picture, $offset)<s?s?:s> { $fromMillis($millis(), $picture, $offset) }
 """
 _TO_MILLIS: Final = """
 function($text, $picture)<s-s?:n> {(
   $_ms := $_toMillis($text, $picture);
-  $exists($_ms) and $exists($picture) ? $_fits($text, $picture);
-  $_ms
+  $exists($_ms) and $exists($picture) ? $_checked_millis($text, $picture, $_ms) : $_ms
 )}
 """
 
@@ -46,27 +66,39 @@ def functions() -> tuple[Function, ...]:
         Function("local_date", 2, 2, _local_date),
         Function("utc_offset", 2, 2, _utc_offset),
         Function("_placed", 3, 3, _millis_and_offset),
+        # Defined first, while `$fromMillis` still refers to the JSONata function.
+        Function("_fromMillis", 1, 3, source="$fromMillis"),
+        Function("_format_placed", 1, 1, source=_FORMAT_PLACED),
         Function("format_time", 3, 3, source=_FORMAT_TIME),
     )
 
 
 def strict_overrides() -> tuple[Function, ...]:
-    """Return a `$toMillis` that rejects a date which does not fit its picture."""
+    """Return date functions that reject impossible dates and handle offsets such as -03:30."""
     return (
         # Defined first, while `$toMillis` still refers to the JSONata function.
         Function("_toMillis", 1, 2, source="$toMillis"),
-        Function("_fits", 2, 2, _require_fit),
+        Function("_checked_millis", 3, 3, _checked_millis),
+        Function("_placed_west", 3, 3, _place_west),
+        Function("fromMillis", 0, 3, source=_FROM_MILLIS),
+        Function("now", 0, 2, source=_NOW),
         Function("toMillis", 0, 2, source=_TO_MILLIS),
     )
 
 
-def _require_fit(text: str, picture: str) -> None:
+def _checked_millis(text: str, picture: str, ms: int) -> int:
+    """Check the result of JSONata's `$toMillis`, which reads -03:30 as -3 hours plus 30 minutes."""
     try:
-        date_pictures.parse(text, picture)
+        parsed = date_pictures.parse(text, picture)
     except (date_pictures.UnsupportedPicture, date_pictures.NoMatch):
-        return  # JSONata reads more forms, such as week dates and ordinals.
+        # JSONata reads more forms, such as week dates and ordinals.
+        west = _ENDS_WEST.search(text) if picture.rpartition("[")[2][:1] in ("Z", "z") else None
+        return ms + 2 * 60_000 * int(west[1]) if west else ms
     except ValueError as error:
         raise _misfit("toMillis", text, picture, error) from None
+    if not parsed.offset:
+        return ms
+    return (_parse_instant("toMillis", _to_iso(text, picture), None) - _EPOCH) // _MILLISECOND
 
 
 def _misfit(name: str, text: str, picture: str, reason: ValueError) -> ExpressionError:
@@ -84,7 +116,7 @@ def _to_iso(text: Any, picture: Any) -> str:
         raise function_error(f"$instant: unsupported picture {picture[:60]}: {error}") from None
     except ValueError as error:
         raise _misfit("instant", text, picture, error) from None
-    return parsed.local.isoformat() + parsed.offset
+    return parsed.local.isoformat() + parsed.offset if parsed.has_time else str(parsed.local.date())
 
 
 def _instant(value: Any, zone: Any = None, picture: Any = None) -> str:
@@ -110,19 +142,28 @@ def _millis_and_offset(value: Any, picture: Any, zone: Any) -> dict[str, Any]:
         reject_argument("format_time", 2, "a picture string such as [Y0001]-[M01]-[D01]", picture)
     local = _to_local_time("format_time", value, zone)
     offset = _offset(local)
-    ms = (local - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
-    is_unsupported_offset = offset % timedelta(minutes=1) or (
-        offset < timedelta(0) and offset % timedelta(hours=1)
-    )
-    if is_unsupported_offset:
-        # JSONata does not support offsets with seconds, and is off by an hour for ones like -0330.
+    ms = (local - _EPOCH) // _MILLISECOND
+    if offset % timedelta(minutes=1):  # Local mean time, before the zone had a standard time.
         if "[Z" in picture or "[z" in picture:
             raise function_error(
-                f"$format_time: [Z] is not supported for the offset of {zone}; use "
-                "$utc_offset instead"
+                f"$format_time: [Z] cannot show the seconds in the offset of {zone} at that "
+                "time; use $utc_offset instead"
             )
-        return {"ms": ms + offset // timedelta(milliseconds=1), "offset": "+0000"}
-    return {"ms": ms, "offset": _offset_text(offset, "")}
+        return {"ms": ms + offset // _MILLISECOND, "picture": picture, "offset": "+0000"}
+    return _place_west(ms, picture, _offset_text(offset, ""))
+
+
+def _place_west(ms: float, picture: str | None, offset: str) -> dict[str, Any]:
+    """Return the arguments for `$fromMillis`, with an offset such as -0330 mirrored to the east."""
+    west = _WEST_WITH_MINUTES.fullmatch(offset)
+    if west is None:
+        return {"ms": ms, "picture": picture, "offset": offset}
+    marked = _OFFSET_MARKER.sub(
+        lambda marker: marker[0] if marker[0] == "[[" else _WEST + marker[0],
+        _ISO_PICTURE if picture is None else picture,
+    )
+    minutes = int(west[1]) * 60 + int(west[2])
+    return {"ms": ms - 2 * minutes * 60_000, "picture": marked, "offset": f"+{offset[1:]}"}
 
 
 def _to_local_time(name: str, value: Any, zone: Any) -> datetime:
@@ -153,6 +194,8 @@ def _parse_instant(name: str, value: Any, zone: ZoneInfo | None) -> datetime:
             )
             raise function_error(f"${name}: {value} has no UTC offset; {advice}")
         instant = local.replace(tzinfo=zone).astimezone(UTC)
+        if hour is None and instant.astimezone(zone).date() == local.date():
+            return _start_of_day(instant, zone)
         if instant.astimezone(zone).replace(tzinfo=None) != local:
             raise function_error(
                 f"${name}: {value} does not exist in {zone.key}, because clocks were set "
@@ -160,6 +203,17 @@ def _parse_instant(name: str, value: Any, zone: ZoneInfo | None) -> datetime:
             )
     except (ValueError, OverflowError):
         reject_argument(name, 1, "a valid date and time", value)
+    return instant
+
+
+def _start_of_day(instant: datetime, zone: ZoneInfo) -> datetime:
+    """Go back to the day's first instant, in case clocks were set forward across midnight."""
+    day, minute = instant.astimezone(zone).date(), timedelta(minutes=1)
+    while (
+        instant.astimezone(zone).time() != time()
+        and (instant - minute).astimezone(zone).date() == day
+    ):
+        instant -= minute
     return instant
 
 
