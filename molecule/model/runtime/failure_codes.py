@@ -381,6 +381,14 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         _RETRY,
     ),
     "rows_max": ("the query returned more rows than the step allows", _RAISE_LIMIT),
+    "effect_expired": (
+        "the execution is older than `keep_effects`, so its write may or may not have been done",
+        "check the database, and submit the document as a new execution if the write is missing",
+    ),
+    "partly_written": (
+        "the step failed after changing a table that cannot roll back, such as a MyISAM table",
+        "check the table's rows, and convert it to InnoDB",
+    ),
     "answer_not_kept": (
         (
             "an earlier version of the process already ran this effect under the same key "
