@@ -79,6 +79,9 @@ _KEY_LENGTH_MAX: Final = 100
 PERMANENT_REJECTIONS: Final = frozenset({"limit_exceeded", "invalid_input"})
 """Reason codes of rejections caused by the message itself, which no retry can fix."""
 _TIME_SLICE_S: Final = 0.02
+_REMEMBERED_MAX: Final = 1_000
+_REMEMBERED_S: Final = 3_600
+"""How many recent dead letters are recognized when their messages are redelivered, and how long."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +104,8 @@ class Message:
     """True if `id` is a position assigned by the broker. False if the sender chose it and may reuse
     it.
     """
+    is_tombstone: bool = field(default=False, kw_only=True)
+    """True if the message has no body, as opposed to an empty one. Its document is null."""
 
 
 class Intake:
@@ -157,13 +162,15 @@ class Intake:
         refused = await submit_each(context, [entry.submission for entry in pending])
         for index, reason in refused.items():
             dead_letters += self._dead_letters(pending[index].message, reason)
-        await write_dead_letters(context, dead_letters)
+        await write_dead_letters(context, dead_letters, may_be_redelivered=True)
 
     def _documents(self, messages: Sequence[Message]) -> list[list[Document] | str]:
         """Return, for each message, its documents or the reason why it cannot be parsed."""
         return [self._read(message) for message in messages]
 
     def _read(self, message: Message) -> list[Document] | str:
+        if message.is_tombstone:
+            return [self._document(message, 0, None)]
         documents: list[Document] = []
         try:
             plain = _decompress(message.content, self._compression)
@@ -366,12 +373,22 @@ def _traceparent(message: Message) -> str:
     return str(next(values, ""))
 
 
-async def write_dead_letters(context: TriggerContext, dead_letters: Sequence[BadRecord]) -> None:
-    """Commit dead letters for the process. A retried command does not write them twice."""
+async def write_dead_letters(
+    context: TriggerContext, dead_letters: Sequence[BadRecord], *, may_be_redelivered: bool = False
+) -> None:
+    """Commit dead letters for the process. A retried command does not write them twice.
+
+    With `may_be_redelivered`, each log entry also records the fingerprints of recent dead letters,
+    so that the next node skips those whose messages this node did not get to acknowledge.
+    """
     if not dead_letters:
         return
     group = f"{context.environment}/{context.process}/messages"
     progress = await context.group(group)
+    now_s = context.now_ms() // 1000
+    recent = _recent_fingerprints(progress.name, now_s)
+    if may_be_redelivered:
+        dead_letters = [each for each in dead_letters if _fingerprint(each) not in recent]
     through, rejected = progress.through, progress.rejected
     for start in range(0, len(dead_letters), DEAD_LETTERS_PER_ENTRY):
         batch = tuple(dead_letters[start : start + DEAD_LETTERS_PER_ENTRY])
@@ -379,10 +396,24 @@ async def write_dead_letters(context: TriggerContext, dead_letters: Sequence[Bad
         # the clock, because an abandoned command may still commit in the meantime.
         through = max(through + 1, context.now_ms())
         rejected += len(batch)
+        if may_be_redelivered:
+            recent |= dict.fromkeys(map(_fingerprint, batch), now_s)
+        entries = [f"{fingerprint}@{at_s}" for fingerprint, at_s in recent.items()]
+        name = " ".join(("messages", *entries[-_REMEMBERED_MAX:]))
         record = GroupRecord(
-            group, "messages", through, closed=False, rejected=rejected, bad_records=batch
+            group, name, through, closed=False, rejected=rejected, bad_records=batch
         )
         await context.submit((), record)
+
+
+def _fingerprint(dead_letter: BadRecord) -> str:
+    content = encode_value([dead_letter.place, dead_letter.content])
+    return hashlib.blake2b(content, digest_size=8).hexdigest()
+
+
+def _recent_fingerprints(name: str, now_s: int) -> dict[str, int]:
+    entries = (entry.split("@") for entry in name.split()[1:])
+    return {each: int(at_s) for each, at_s in entries if now_s - int(at_s) < _REMEMBERED_S}
 
 
 # The names in release 0.2.0.

@@ -152,3 +152,38 @@ async def test_what_others_packed_is_read(client: Kafka, cluster: Cluster, packe
     assert await asyncio.to_thread(producer.flush, 60) == 0
     async with running_trigger(a_trigger("kafka", **TAKE), client, Accepted()) as life:
         assert await life.taken(1) == ["UA" * 500]
+
+
+@pytest.mark.parametrize(("tombstones", "expected"), [("deliver", [None, 2]), ("skip", [2])])
+async def test_a_tombstone_is_published_and_is_no_dead_letter(client, tombstones, expected):
+    send = "{type: kafka.publish, connection: k, topic: late, key: UA, tombstone: $ = 1}"
+    for number in (1, 2):
+        await performed(client, send, number, key=f"e/{number}")
+    accepted = Accepted()
+    trigger = a_trigger("kafka", **TAKE, tombstones=tombstones)
+    async with running_trigger(trigger, client, accepted) as life:
+        assert await life.taken(len(expected)) == expected
+    documents = [each.documents[0] for each in accepted.executions.values()]
+    facts = [document.properties["trigger"]["message"] for document in documents]
+    assert [(each["key"], each["tombstone"]) for each in facts] == [
+        ("UA", value is None) for value in expected
+    ]
+    assert accepted.bad == []
+
+
+async def test_a_redelivered_invalid_message_is_one_dead_letter(client):
+    send = "{type: kafka.publish, connection: k, topic: late, key: UA, format: text}"
+    await performed(client, send, "{", key="e/1")
+    accepted = Accepted()
+    await run_until_crash(a_trigger("kafka", **TAKE), client, accepted, dies_at=2)
+    assert len(accepted.bad) == 1, "stored, but its offset is not committed"
+    await performed(client, send, "{", key="e/2")
+    await publish(client, "UA1")
+    async with running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life:
+        await life.taken(1)
+
+        async def has_second():
+            return any("/1/" in place[len("kafka late/0") :] for place, _ in accepted.bad) or None
+
+        await poll_until(has_second, what="the second dead letter", within_s=60)
+    assert len(accepted.bad) == 2

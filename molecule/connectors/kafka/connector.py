@@ -52,7 +52,8 @@ _IDLE_MS: Final = 60_000
 """How long an unused connection stays open. Azure Event Hubs and many NAT gateways silently drop
 idle connections after four minutes.
 """
-_CLIENT_OPTIONS: Final = {"connections_max_idle_ms": _IDLE_MS, "metadata_max_age_ms": 180_000}
+_CLIENT_OPTIONS: Final = {"connections_max_idle_ms": _IDLE_MS, "metadata_max_age_ms": 10_000}
+"""The age of the metadata decides how soon new partitions are read and written."""
 _READ_TIMEOUT_S: Final = 10.0
 _CLOSE_TIMEOUT_S: Final = 5.0
 
@@ -179,7 +180,7 @@ class Kafka:
             raise _classify_error(error, sent=delivery.is_in_doubt) from error
 
     async def partitions(self, topics: Sequence[str]) -> set["TopicPartition"]:
-        """Return the known partitions of the topics. New ones appear within minutes."""
+        """Return the known partitions of the topics. New ones appear within seconds."""
         within_s = response_timeout_s(_READ_TIMEOUT_S)
         async with self._metadata_client() as client:
             return {
@@ -235,7 +236,7 @@ class Kafka:
 
     async def _ensure_connected(self) -> "AIOKafkaClient":
         # Known limit: the client reads `servers` only once. If all brokers change address within
-        # three minutes, publishing fails until the worker restarts. A new client would also need
+        # ten seconds, publishing fails until the worker restarts. A new client would also need
         # new producer IDs.
         if self._tokens is not None:
             await self._tokens.get()  # The library would hide the token server's error.

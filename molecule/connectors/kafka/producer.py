@@ -53,7 +53,7 @@ class Message:
     """A message. Its partition is explicit, else chosen by the key, else random."""
 
     topic: str
-    value: bytes
+    value: bytes | None
     key: bytes | None = None
     partition: int | None = None
     headers: Sequence[tuple[str, bytes]] = ()

@@ -12,6 +12,7 @@ from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.errors import InvalidConfig
 
 
 @operation(
@@ -28,6 +29,11 @@ from molecule.model.effect import Effect
                 required=False,
             ),
             **CONTENT,
+            "tombstone": Field.expression(
+                "Condition under which the message has no value, which deletes its `key` from a "
+                "compacted topic.",
+                required=False,
+            ),
             "headers": Field.template("Message headers, as a map of names to strings.", default={}),
         },
         effect=None,
@@ -79,6 +85,9 @@ class KafkaPublish:
         self._partition = config.optional_template("partition")
         self._content = Content(config)
         self._headers = config.template("headers")
+        self._tombstone = config.optional_expression("tombstone")
+        if self._tombstone is not None and self._key is None:
+            raise InvalidConfig("tombstone: requires `key`, which names the record to delete")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the topic, key, partition, headers and body."""
@@ -89,6 +98,7 @@ class KafkaPublish:
             raise data_error(
                 f"headers.{MESSAGE_ID}: is reserved for the effect key", field="headers"
             )
+        is_tombstone = self._tombstone is not None and self._tombstone.is_true(document, names)
         body = {
             "topic": topic,
             "key": _encode_key(self._key.value(document, names)) if self._key else None,
@@ -96,7 +106,7 @@ class KafkaPublish:
             if self._partition
             else None,
             "headers": headers,
-            "content": self._content.write(document, names),
+            "content": None if is_tombstone else self._content.write(document, names),
         }
         return Request(f"publish to {topic}", body)
 

@@ -60,6 +60,13 @@ days after the last commit, and a predecessor's delayed commit could move them b
                 ("none", "key", "partition"),
                 default="none",
             ),
+            "tombstones": Field.choice(
+                "Handling of messages without a value, which delete their key from a compacted "
+                "topic. `deliver` starts an execution with the document null, and sets "
+                "`$trigger.message.tombstone`.",
+                ("deliver", "skip"),
+                default="deliver",
+            ),
             **FIELDS,
         },
         connection=True,
@@ -84,6 +91,7 @@ class KafkaTopics:
         self._group = config.optional_text("group")
         self._starts_at_end = config.text("from") == "end"
         self._partitioned = config.text("partitioned")
+        self._skips_tombstones = config.text("tombstones") == "skip"
         self.overlap_hazard = "" if self._partitioned == "none" else "runs messages in order"
         self._intake = Intake(config, "kafka")
         if not self._topics:
@@ -114,8 +122,13 @@ class KafkaTopics:
 
     async def _process_batch(self, context: TriggerContext, consumer: "AIOKafkaConsumer") -> None:
         batches = await consumer.getmany(timeout_ms=_WAIT_MS, max_records=_BATCH_SIZE)
-        messages = [self._message(record) for records in batches.values() for record in records]
-        if messages:
+        messages = [
+            self._message(record)
+            for records in batches.values()
+            for record in records
+            if record.value is not None or not self._skips_tombstones
+        ]
+        if any(batches.values()):
             await self._intake.take(context, messages)
             await _commit(
                 consumer,
@@ -131,13 +144,21 @@ class KafkaTopics:
             "topic": record.topic,
             "partition": record.partition,
             "key": key,
+            "tombstone": record.value is None,
             "at": instants.format_utc(at_ms),
             "headers": {name: header_to_json(value) for name, value in record.headers},
         }
         order = {"none": "", "key": key or "", "partition": partition}[self._partitioned]
         # Include the timestamp, because offsets restart in a recreated topic.
         name = f"{partition}/{record.offset}/{record.timestamp}"
-        return Message(name, record.value or b"", facts, order, came_at_ms=at_ms)
+        return Message(
+            name,
+            record.value or b"",
+            facts,
+            order,
+            came_at_ms=at_ms,
+            is_tombstone=record.value is None,
+        )
 
 
 async def _skip_to_the_end(consumer: "AIOKafkaConsumer") -> None:
