@@ -10,8 +10,8 @@ import pytest
 from tests.upgrade import data_directory, fixtures, releases
 from tests.upgrade.single_node import running_node
 
-NOT_STORED: frozenset[str] = frozenset()
-"""Response fields that are computed for each request."""
+NOT_STORED: frozenset[str] = frozenset({"deadline_at_ms", "answer_not_before_ms"})
+"""Response fields that a restart moves forward, by the time for which the cluster was down."""
 
 
 def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:

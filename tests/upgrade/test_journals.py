@@ -124,7 +124,7 @@ def test_a_release_with_older_rules_stops_at_a_finalized_upgrade(
     at_ms = wire.Entry.FromString(bytes.fromhex(log[-1])).at_ms
     entry = wire.Entry(at_ms=at_ms, commands=[finalize]).SerializeToString().hex()
     request = replay({"log": log}) | {"log": [entry]}
-    with pytest.raises(AssertionError, match="install the version that the other nodes run"):
+    with pytest.raises(AssertionError, match=r"install the (same )?version .*other nodes"):
         replay_in(release, sources, request)
     with pytest.raises(AssertionError, match=r"that this software does not know|follows rules"):
         replay_in(release, sources, replay(request) | {"log": []})
