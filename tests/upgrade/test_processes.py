@@ -1,12 +1,16 @@
 """Process files and packed versions from every release keep their meaning."""
 
+import json
+
 import pytest
 
 from molecule.cluster.rules import feature_gates
 from molecule.component.registry import discover
+from molecule.config import Limits
 from molecule.definition import package
+from molecule.definition.resources import new_fields
 from tests.upgrade import fixtures, releases, surface
-from tests.upgrade.scripts import record_state
+from tests.upgrade.scripts import extract_surface, record_state
 
 REGISTRY = discover(extensions=False)
 
@@ -49,3 +53,28 @@ def test_components_added_after_a_release_need_a_newer_rules_version(release: st
     assert current - released == {
         name for name, first in feature_gates.COMPONENTS.items() if first > rules
     }, f"declare each new component with a rules version above {rules}"
+
+
+def test_fields_added_after_the_newest_release_need_a_newer_rules_version() -> None:
+    """A file that uses one is rejected until the upgrade is final: old nodes cannot load it."""
+    version, release = list(releases.listed().items())[-1]
+    released = json.loads(fixtures.read_text(version, fixtures.SURFACE))["component"]
+    unlisted = [
+        f"{name}: {detail}"
+        for name, details in extract_surface.collect(extract_surface.components()).items()
+        for detail in details
+        if name in released and detail not in released[name] and not detail.endswith("optional")
+        if not any(
+            new_fields.rules_of(name.split()[1], path) > release["rules"]
+            for path in (detail.replace(" = ", "="), detail.split()[0])
+        )
+    ]
+    assert unlisted == [], "list these in new_fields.FIELDS"
+
+
+@pytest.mark.parametrize("release", [name for name in releases.listed() if name != "0.1.0"])
+def test_the_files_of_a_release_use_no_newer_field(release: str) -> None:
+    rules = releases.listed()[release]["rules"]
+    for repository in fixtures.recording(release)["processes"]:
+        files = {name: text.encode() for name, text in repository["files"].items()}
+        assert list(new_fields.find(files, Limits(), newer_than=rules)) == []

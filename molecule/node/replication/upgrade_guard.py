@@ -5,14 +5,16 @@ have to stop. A current leader rejects such commands in `check_commands`. An old
 check but rejects unknown commands, so the forwarder sends such groups on their own.
 """
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Mapping, Sequence
 from typing import Final
 
-from molecule import __version__
 from molecule.cluster.commands import required_rules
 from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.component.imported_api import IMPORTED_CONNECTORS
+from molecule.config import Limits
+from molecule.definition.resources import new_fields
 from molecule.model.errors import InvalidInput, MoleculeError, NeedsFinalize
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -56,14 +58,14 @@ def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) ->
                 )
 
 
-def old_node_warnings(state: ClusterState) -> list[str]:
-    """Return a warning for a deployment if some nodes may not understand all of its settings."""
-    old = feature_gates.old_nodes(state, rules=RULES_VERSION)
-    warning = (
-        f"these nodes run an older release: {', '.join(old)}; use settings that are new in "
-        f"{__version__} only after they are upgraded, because they cannot load such a process"
-    )
-    return [warning] if old else []
+async def check_fields(state: ClusterState, files: Mapping[str, bytes], limits: Limits) -> None:
+    """Raise `NeedsFinalize` if a file uses a field that needs a newer rules version."""
+    if state.rules_version >= RULES_VERSION:
+        return
+    used = new_fields.find(files, limits, newer_than=state.rules_version)
+    if (field := await asyncio.to_thread(next, used, None)) is not None:
+        old = feature_gates.old_nodes(state, rules=field.rules)
+        raise needs_finalize_error(f"{field.name} in {field.file}:{field.line}", old)
 
 
 def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:

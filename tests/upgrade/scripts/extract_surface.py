@@ -256,7 +256,8 @@ def _file_schemas() -> Items:
             yield f"{kind} {name}", _input_schema(definition)
 
 
-def _components() -> Items:
+def components() -> Items:
+    """Yield the fields and choices of every built-in component."""
     for component in registry.discover(extensions=False).components():
         details = []
         for current_name, field in component.spec.fields.items():
@@ -447,7 +448,7 @@ def _extract(request: Mapping[str, Any]) -> dict[str, dict[str, list[str]]]:
         "metric": _metrics(),
         "alert": _alerts(),
         "file schema": _file_schemas(),
-        "component": _components(),
+        "component": components(),
         "sample file": sample_fields(Path(request["sample"])),
         "Helm value": _helm_values(),
         "entry point": _entry_points(),

@@ -250,6 +250,7 @@ class Deployer:
         if single is not None:
             reply = single.narrow(self._state(), reply)
         upgrade_guard.check_components(self._state(), reply.versions)
+        await upgrade_guard.check_fields(self._state(), files, self._limits)
         self._check_paths(environment, reply.versions, prune=prune)
         if self._state().runs_here(environment):
             self._check_software(reply)
@@ -346,7 +347,6 @@ class Deployer:
         via_hub = [built.process for built in reply.versions if built.options.listener.via_hub]
         return [
             *map(str, _findings(reply.warnings)),
-            *upgrade_guard.old_node_warnings(self._state()),
             *site_send_warnings.for_listeners(self._state(), self._site, environment, via_hub),
             *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]

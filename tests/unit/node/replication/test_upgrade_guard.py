@@ -8,6 +8,7 @@ import pytest
 from molecule.cluster.commands import COMMANDS
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded, NeedsFinalize
 from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
@@ -82,11 +83,29 @@ def test_another_refusal_stays_what_it_is() -> None:
     assert upgrade_guard.translate_old_leader_error(too_much, "finalize_upgrade", "n2") is too_much
 
 
-def test_a_deployment_gets_a_warning_while_older_nodes_run(replica: Replica) -> None:
-    assert upgrade_guard.old_node_warnings(replica.state) == []
-    replica.register("n2", software="0.2.0.dev0+rules.6", voter=True)
-    (warning,) = upgrade_guard.old_node_warnings(replica.state)
-    assert warning.startswith("these nodes run an older release: n2;")
+@pytest.mark.parametrize(
+    ("file", "text", "named"),
+    [
+        (
+            "processes/a.yaml",
+            "steps:\n- id: t\n  type: try\n  body:\n  - {id: s, type: sort, keep_order: true}",
+            "keep_order in processes/a.yaml:5",
+        ),
+        ("processes/a.yaml", "trigger: {type: sftp.watch, if_grown: new_records}", "if_grown in"),
+        ("connections/a.yaml", "connector: soap\noptions: {wss_timestamp: 5m}", "wss_timestamp in"),
+        ("environments/a.yaml", "key_tables: [marks]", "key_tables in"),
+    ],
+)
+async def test_a_new_field_waits_for_the_end_of_the_upgrade(file, text, named) -> None:
+    files = {file: text.encode()}
+    with pytest.raises(NeedsFinalize, match=f"{named}.* upgrade finalize"):
+        await upgrade_guard.check_fields(Replica(rules=7).state, files, Limits())
+    await upgrade_guard.check_fields(Replica(rules=8).state, files, Limits())
+
+
+async def test_data_that_is_named_like_a_new_field_is_accepted() -> None:
+    text = b"steps: [{id: a, type: map, to: {keep_order: a, on_same_path: b, key_tables: c}}]"
+    await upgrade_guard.check_fields(Replica(rules=7).state, {"processes/a.yaml": text}, Limits())
 
 
 @pytest.mark.parametrize("auth", ["oidc", "mtls"])

@@ -1,0 +1,87 @@
+"""Find the YAML fields that nodes of an earlier release would reject."""
+
+from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
+from typing import Final, NamedTuple
+
+from molecule.config import Limits
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode
+
+FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("*.watch", "if_grown"): 8,
+    ("*", "auth.algorithm=?S384"): 8,
+    ("*", "auth.algorithm=?S512"): 8,
+    ("*", "keep_effects"): 8,
+    ("*", "layout.wrong_counts"): 8,
+    ("*", "on_same_path"): 8,
+    ("environments", "key_tables"): 8,
+    ("fhir.search", "outcomes"): 8,
+    ("mllp.send", "ack_mode"): 8,
+    ("mllp.send", "ack_wait"): 8,
+    ("soap", "wss_timestamp"): 8,
+    ("sort", "keep_order"): 8,
+    ("sql.cdc", "adopt_slot"): 8,
+}
+"""The rules version that added each field, by patterns of its owner and its path in the owner.
+
+The owner is a step, trigger or connector type, or else the file's folder. `PATH=VALUE` is a new
+value of an older field. A test detects omissions among the fields that have a schema.
+"""
+
+_FOLDERS: Final = ("processes", "connections", "environments")
+
+
+class NewField(NamedTuple):
+    """A use of a field that needs a rules version."""
+
+    name: str
+    file: str
+    line: int
+    rules: int
+
+
+def rules_of(owner: str, path: str) -> int:
+    """Return the rules version that added a field, or 0 if every supported release has it."""
+    matches = (
+        rules
+        for (owners, paths), rules in FIELDS.items()
+        if fnmatchcase(owner, owners) and fnmatchcase(path, paths)
+    )
+    return max(matches, default=0)
+
+
+def find(files: Mapping[str, bytes], limits: Limits, *, newer_than: int) -> Iterator[NewField]:
+    """Yield the fields in a repository that were added after this rules version."""
+    names = {
+        path.partition("=")[0].rpartition(".")[2].encode()
+        for (_, path), rules in FIELDS.items()
+        if rules > newer_than
+    }
+    for file, content in sorted(files.items()):
+        folder = file.partition("/")[0]
+        is_read = folder in _FOLDERS and file.endswith(".yaml")
+        if not is_read or not any(name in content for name in names):
+            continue
+        root = safe_yaml.load(content, Findings(file, limit=limits.findings_max), limits)
+        for owner, path, line in _fields(root, folder, "") if root else ():
+            if (rules := rules_of(owner, path)) > newer_than:
+                yield NewField(path, file, line, rules)
+
+
+def _fields(node: YamlNode, owner: str, prefix: str) -> Iterator[tuple[str, str, int]]:
+    """Yield the owner, path and line of every field below a node."""
+    for element in node.elements:
+        yield from _fields(element, owner, prefix)
+    is_component = "id" in node.items or prefix == "trigger."
+    named = node.items.get("type" if is_component else "connector")
+    if named is not None and named.text:
+        owner, prefix = named.text, ""
+    for key, item in node.items.items():
+        yield owner, prefix + key, item.line
+        if item.text:
+            yield owner, f"{prefix}{key}={item.text}", item.line
+        # A connection's fields may be at the top of its file or in `options`.
+        is_options = key == "options" and "connector" in node.items
+        yield from _fields(item, owner, prefix if is_options else f"{prefix}{key}.")
