@@ -148,6 +148,7 @@ class Execution(ExecutionHead):
     dead_letters: int
     documents_failed: int
     caught_errors: int | None = None
+    token_owner: str | None = None
     crashes: int
     runs_alone: bool | None = None
     last_death: Death | None = None

@@ -62,6 +62,8 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         "held_until_ms": progress.held_until_ms if progress else 0,
         "doubts": in_doubt_effects(state, execution) if progress and progress.intents else [],
     }
+    if execution.token_owner:
+        view["token_owner"] = execution.token_owner
     if progress and progress.caught_errors:
         view["caught_errors"] = progress.caught_errors
     if progress and progress.sent_to:

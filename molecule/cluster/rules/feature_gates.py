@@ -60,6 +60,7 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCheckpoint.sent_to": 7,
     "EndAttempt.sent_to": 7,
     "VolatileRecord.sent_to": 7,
+    "SubmitExecution.token_owner": 8,
     "ReleaseProcess.verify_for_ms": 8,
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,

@@ -40,20 +40,32 @@ class SubmitterLookup:
         self._state, self._store = state, store
 
     async def subjects(self, execution: str) -> list[str]:
-        """Return the submitter and, for an API token, the user who created it.
+        """Return the submitters and, for each API token, the user who created it.
 
-        The submitter of a dispatched execution is that of the execution that dispatched it.
+        They include the submitters of the execution that dispatched this one, and of the one that
+        it retries or redrives.
         """
-        kind, name = "execution", execution
-        while kind == "execution":
-            kind, _, name = (await self._actor(name)).partition(":")
-        record = self._state().access.get(TOKENS.name, name) if kind == "token" else None
-        owner = TOKENS.decode(record).owner if record is not None else ""
-        return [f"{kind}:{name}", *([f"user:{owner}"] if owner else [])]
+        subjects, seen, to_visit = set(), {execution}, [execution]
+        while to_visit:
+            actor, token_owner, origin = await self._submission(to_visit.pop())
+            kind, _, name = actor.partition(":")
+            earlier = {origin, name if kind == "execution" else ""} - seen - {""}
+            seen |= earlier
+            to_visit += earlier
+            subjects |= {actor, token_owner or (self._owner(name) if kind == "token" else "")}
+        return sorted(subjects - {""})
 
-    async def _actor(self, execution: str) -> str:
+    def _owner(self, token: str) -> str:
+        """Return a token's current owner, for executions that do not record it."""
+        record = self._state().access.get(TOKENS.name, token)
+        owner = TOKENS.decode(record).owner if record is not None else ""
+        return owner and f"user:{owner}"
+
+    async def _submission(self, execution: str) -> tuple[str, str, str]:
+        """Return an execution's actor, token owner and origin. A purged execution has none."""
         active = self._state().executions.get(ExecutionId(execution))
         if active is not None:
-            return active.actor
+            return active.actor, active.token_owner, active.origin
         ended = await self._store.history_one(execution)
-        return "" if ended is None else str(orjson.loads(ended.body)["actor"])
+        view = {} if ended is None else orjson.loads(ended.body)
+        return view.get("actor", ""), view.get("token_owner", ""), view.get("origin", "")

@@ -484,6 +484,7 @@ class Submitter:
             concurrency_key=stamp.concurrency_key,
             track=stamp.track,
             actor=wire_conversion.actor_to_wire(actor),
+            token_owner=actor.owner.subject if actor.owner else "",
             priority=submission.priority or version.priority,
             origin=submission.origin,
             begins_at=submission.begins_at,

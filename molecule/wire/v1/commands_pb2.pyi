@@ -2240,6 +2240,7 @@ class SubmitExecution(_message.Message):
     CAME_AT_MS_FIELD_NUMBER: _builtins.int
     NAMES_EVENT_FIELD_NUMBER: _builtins.int
     RERUN_FAILED_BEFORE_MS_FIELD_NUMBER: _builtins.int
+    TOKEN_OWNER_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     idempotency_key: _builtins.str
     body_digest: _builtins.str
@@ -2274,6 +2275,8 @@ class SubmitExecution(_message.Message):
     """If the key's execution failed before this time and performed no `once` effect, this submission
     retries it. 0: a known key never runs again.
     """
+    token_owner: _builtins.str
+    """The user who created the submitting API token, such as user:anna."""
     @_builtins.property
     def input(self) -> Global___Payload:
         """Encoded documents."""
@@ -2321,10 +2324,11 @@ class SubmitExecution(_message.Message):
         came_at_ms: _builtins.int = ...,
         names_event: _builtins.bool = ...,
         rerun_failed_before_ms: _builtins.int = ...,
+        token_owner: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "names_event", b"names_event", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "names_event", b"names_event", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

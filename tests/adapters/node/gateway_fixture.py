@@ -105,7 +105,7 @@ class GatewayFixture:
         self.change_fails: list[MoleculeError] = []
         """Errors that successive membership changes raise. The last one repeats forever."""
         limits = node.limits
-        submit = Submitter(
+        self.submitter = submit = Submitter(
             node="n1",
             state=lambda: node.state,
             forwarder=node.forwarder,

@@ -331,6 +331,7 @@ def new_execution(
         group=group,
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),
+        token_owner=sys.intern(command.token_owner),
         track=_business_keys(command) if command.track else (),
         input=payload,
         priority=overlap_policy.priority_of(version, command),
