@@ -14,7 +14,8 @@ import { DestinationDialog, NodeResults, StatusBadge, STATUSES } from "./probes"
 import type { Destination } from "./probes";
 
 type Report = Schema<"NetworkReport">;
-type Use = Report["run_time"][number] | Destination;
+type Listener = NonNullable<Report["listeners"]>[number];
+type Use = Report["run_time"][number] | Listener | Destination;
 
 const POLL_MS = 30_000;
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -166,6 +167,22 @@ function Destinations({ report }: { report: Report }) {
               ENVIRONMENT,
               USED_BY,
               { header: "Also connects to", cell: (row) => sentence(row.description) },
+            ]}
+          />
+        </Card>
+      )}
+      {!!report.listeners?.length && (
+        <Card flush title="Listeners (inbound)">
+          <DataTable<Listener>
+            label="Addresses that triggers listen on"
+            rows={report.listeners}
+            rowKey={(row) => `${row.environment}/${row.connection}/${row.port}`}
+            empty={null}
+            columns={[
+              CONNECTION,
+              ENVIRONMENT,
+              USED_BY,
+              { header: "Listens on", cell: (row) => `${row.host}:${row.port}` },
             ]}
           />
         </Card>
