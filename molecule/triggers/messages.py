@@ -303,6 +303,16 @@ def with_ordering_key(stamp: Stamp, key: str) -> Stamp:
     return replace(stamp, concurrency_key=key)
 
 
+def header_facts(headers: Iterable[tuple[str, Any]]) -> dict[str, Any]:
+    """Return `headers` with the last value of each name, and any `repeated_headers` with all."""
+    values: dict[str, list[Any]] = {}
+    for name, value in headers:
+        values.setdefault(name, []).append(header_to_json(value))
+    facts: dict[str, Any] = {"headers": {name: each[-1] for name, each in values.items()}}
+    repeated = {name: each for name, each in values.items() if len(each) > 1}
+    return facts | {"repeated_headers": repeated} if repeated else facts
+
+
 def header_to_json(value: Any) -> Any:
     """Convert a header value to JSON. Bytes become UTF-8 text if valid, and otherwise base64."""
     if value is None or isinstance(value, bool | int | float | str):

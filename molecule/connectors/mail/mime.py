@@ -257,19 +257,27 @@ def _body(mail: EmailMessage, kind: str) -> str | None:
     return None if part is None else _text(part)
 
 
-def _text(part: MIMEPart) -> str:
+def _text(part: MIMEPart, errors: str = "replace") -> str:
     content = part.get_payload(decode=True)
     raw = content if isinstance(content, bytes) else b""
     try:
-        text = raw.decode(part.get_content_charset("utf-8"), "replace")
+        text = raw.decode(part.get_content_charset("utf-8"), errors)
     except LookupError:
-        text = raw.decode("utf-8", "replace")
+        text = raw.decode("utf-8", errors)
     # Charsets such as UTF-7 can yield lone surrogates, which documents cannot hold.
-    return text.encode("utf-8", "replace").decode().replace("\r\n", "\n")
+    return text.encode("utf-8", errors).decode().replace("\r\n", "\n")
+
+
+def _is_decodable(part: MIMEPart) -> bool:
+    try:
+        _text(part, "strict")
+    except UnicodeError:
+        return False
+    return True
 
 
 def _attachments(mail: EmailMessage) -> Iterable[dict[str, Any]]:
-    """Yield the attached files and attached emails."""
+    """Yield the attached files and emails, and any body that its charset cannot decode."""
     bodies = [mail.get_body((kind,)) for kind in ("plain", "html")]
     queue: list[EmailMessage] = [mail]
     count = 0
@@ -278,7 +286,7 @@ def _attachments(mail: EmailMessage) -> Iterable[dict[str, Any]]:
         count += 1
         if count > _PARTS_MAX:
             raise ValueError(f"more than {_PARTS_MAX} MIME parts")
-        if any(part is body for body in bodies):
+        if any(part is body for body in bodies) and _is_decodable(part):
             continue
         media_type = part.get_content_type()
         if media_type == "message/rfc822":

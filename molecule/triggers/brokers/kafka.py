@@ -25,6 +25,7 @@ from molecule.triggers.messages import (
     FIELDS,
     Intake,
     Message,
+    header_facts,
     header_to_json,
 )
 from molecule.triggers.streams import FROM, GROUP, group_of
@@ -146,7 +147,7 @@ class KafkaTopics:
             "key": key,
             "tombstone": record.value is None,
             "at": instants.format_utc(at_ms),
-            "headers": {name: header_to_json(value) for name, value in record.headers},
+            **header_facts(record.headers),
         }
         order = {"none": "", "key": key or "", "partition": partition}[self._partitioned]
         # Include the timestamp, because offsets restart in a recreated topic.

@@ -21,7 +21,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
 from molecule.triggers.brokers.mqtt_message_ids import EraTracker
-from molecule.triggers.messages import Intake, Message, header_to_json
+from molecule.triggers.messages import Intake, Message, header_facts, header_to_json
 
 if TYPE_CHECKING:
     from paho.mqtt.client import MQTTMessage
@@ -147,20 +147,19 @@ def _require_connected(arrived: "MQTTMessage | None") -> "MQTTMessage":
 
 def _message(client_id: str, eras: EraTracker, packet: "MQTTMessage") -> Message:
     properties = getattr(packet, "properties", None)
-    headers = dict(getattr(properties, "UserProperty", ()))
     facts: dict[str, Any] = {
         "topic": packet.topic,
         "retained": bool(packet.retain),
         "redelivered": bool(packet.dup),
         "qos": packet.qos,
-        "headers": headers,
+        **header_facts(getattr(properties, "UserProperty", ())),
     }
     for name, fact_name in _PROPERTIES.items():
         if hasattr(properties, name):
             facts[fact_name] = getattr(properties, name)
     # A QoS 0 message has no packet id and is never redelivered.
     number = eras.message_id(packet) if packet.qos else None
-    name = headers.get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
+    name = facts["headers"].get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
     return Message(name, bytes(packet.payload), header_to_json(facts), has_place=False)
 
 
