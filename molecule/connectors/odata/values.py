@@ -157,7 +157,7 @@ def _v2_metadata(value: dict[str, Any]) -> dict[str, Any]:
 
 
 def _v2_fields(value: dict[str, Any]) -> dict[str, Any]:
-    fields = {}
+    fields: dict[str, Any] = {}
     for name, item in value.items():
         if is_v2_list(item) and item.get("__next"):
             fields |= {name: item["results"], name + NEXT_LINK: item["__next"]}
