@@ -36,6 +36,9 @@ class ContextError(ClientError):
 class Rejected(ClientError):
     """A node returned an error. `problem` is its RFC 9457 document."""
 
+    follows_unknown_outcome = False
+    """Whether an earlier attempt of the same request may have taken effect."""
+
     def __init__(self, action: str, problem: Mapping[str, Any]) -> None:
         self.problem = problem
         self.code = str(problem.get("code", "internal"))

@@ -86,6 +86,7 @@ class Failover:
             self._rejection = NotServed(self._call.action, url)
             return None
         self._rejection = Rejected(self._call.action, {"status": response.status_code, **value})
+        self._rejection.follows_unknown_outcome = self._may_have_applied
         self._may_have_applied |= self._is_change and not self._rejection.definite
         is_safe = self._rejection.definite or self._call.is_repeatable
         if self._rejection.code not in _FAILOVER_CODES or not is_safe:

@@ -38,18 +38,16 @@ class KeyGenerator:
 
         Return whether they were.
         """
-        problems = _definite_problems(outcome)
+        problems = [] if outcome.follows_unknown_outcome else _problems(outcome)
         if not problems or not all("cluster_time_ms" in problem for problem in problems):
             return False
         self._offset_ms = int(problems[0]["cluster_time_ms"]) - time.time_ns() // 1_000_000
         return True
 
 
-def _definite_problems(outcome: ApiResponse | Rejected) -> Sequence[Mapping[str, Any]]:
+def _problems(outcome: ApiResponse | Rejected) -> Sequence[Mapping[str, Any]]:
     if isinstance(outcome, Rejected):
-        return [outcome.problem] if outcome.definite else []
-    if outcome.follows_unknown_outcome:
-        return []
+        return [outcome.problem]
     return [item.get("problem", {}) for item in outcome.value.get("results", ())]
 
 

@@ -1,10 +1,16 @@
 """Clock skew raises an alarm, keeps the node from leading and does not move cluster time."""
 
+import asyncio
+import json
+import time
+from types import SimpleNamespace
 from typing import Any, Final
 
 import pytest
 
 from molecule.cli.client.polling import poll_until
+from molecule.cli.main import main
+from molecule.client import generated_keys
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
 from tests.cluster.polling import retry_until_success
 from tests.cluster.readiness import out_of_service
@@ -84,3 +90,20 @@ async def test_a_node_whose_clock_is_an_hour_ahead_alarms_and_does_not_lead(
     await cluster.stop(off)
     await cluster.start(off)
     await cluster.conserved()
+
+
+@pytest.mark.parametrize("off_ms", [24 * HOUR_MS, -720 * HOUR_MS], ids=["ahead", "behind"])
+@pytest.mark.parametrize("options", [[], ["--each"]], ids=["one", "batch"])
+async def test_a_client_with_a_wrong_clock_still_submits(
+    cluster, monkeypatch, tmp_path, off_ms, options
+):
+    wrong_clock = SimpleNamespace(time_ns=lambda: time.time_ns() + off_ms * 1_000_000)
+    monkeypatch.setattr(generated_keys, "time", wrong_clock)
+    monkeypatch.setattr(generated_keys.KEYS, "_offset_ms", 0)
+    name, file = cluster.name("client"), tmp_path / "input.json"
+    file.write_text(json.dumps({"name": name}))
+    context = cluster.local.files.folder / "context.json"
+    command = ["execution", "submit", "once", "--file", str(file), "--context", str(context)]
+    assert await asyncio.to_thread(main, [*command, *options]) == 0
+    await cluster.quiet("once")
+    assert cluster.recorder.count(name) == 1

@@ -232,9 +232,9 @@ async def submit(
             raise
         if _record_results(answers, unresolved, reply.results):
             return True
-        was_unknown = was_unknown or any(map(_is_unknown, answers.values()))
         if not was_unknown:
             _report_wrong_key_times(answers, first_rejected_s, retry_timing.now_s())
+        was_unknown = was_unknown or any(map(_is_unknown, answers.values()))
         return not any(_should_retry(answer) for answer in answers.values())
 
     try:
@@ -294,7 +294,8 @@ def _report_wrong_key_times(
 ) -> None:
     """Add cluster time to the rejections of keys' timestamps, so that clients can correct them.
 
-    A key that stays ahead of cluster time is no longer retried.
+    Call this only if no earlier attempt of this request can have been accepted. A key that stays
+    ahead of cluster time is no longer retried.
     """
     for key, answer in answers.items():
         problem = answer.problem

@@ -2,15 +2,16 @@
 
 import time
 
+import httpx2
 import pytest
 
 from molecule.client import generated_keys, operations
 from molecule.client.errors import Rejected
-from molecule.client.failover import ApiResponse
+from molecule.client.failover import ApiResponse, Failover
 from molecule.model.naming.idempotency_keys import created_at_ms
 
 CLUSTER_MS = 1_700_000_000_000
-PROBLEM = {"code": "too_old", "definite": True, "cluster_time_ms": CLUSTER_MS}
+PROBLEM = {"code": "too_old", "definite": False, "cluster_time_ms": CLUSTER_MS}
 
 
 @pytest.fixture(autouse=True)
@@ -29,15 +30,19 @@ def test_a_rejected_key_is_generated_again_and_later_keys_are_right_at_once():
 
 
 @pytest.mark.parametrize(
-    ("options", "problem"),
-    [({"key": "mine"}, PROBLEM), ({}, {**PROBLEM, "definite": False})],
+    ("options", "was_sent_before"),
+    [({"key": "mine"}, False), ({}, True)],
     ids=["the caller's key", "an earlier attempt may have been accepted"],
 )
-def test_a_key_that_may_have_been_used_is_never_replaced(options, problem):
+def test_a_key_that_may_have_been_used_is_never_replaced(options, was_sent_before):
     call = operations.submit("greet", [1], 0, options)
-    next(call)
+    failover = Failover(next(call))
+    if was_sent_before:
+        failover.record_error("n1", httpx2.ReadError("reset"))
+    with pytest.raises(Rejected) as rejected:
+        failover.record_response("n2", httpx2.Response(409, json=PROBLEM))
     with pytest.raises(Rejected):
-        call.throw(Rejected("submit", problem))
+        call.throw(rejected.value)
 
 
 def test_a_batch_is_sent_again_only_if_none_of_it_was_accepted():
