@@ -1,11 +1,13 @@
 """On every database, effect keys are recreated and expire safely, and results are bounded."""
 
+import asyncio
 import itertools
 import time
 
 import pytest
 import pytest_asyncio
 
+from molecule.component.contract import CallContext
 from molecule.connectors.sql import effect_expiry
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -94,17 +96,32 @@ async def test_old_keys_are_deleted_and_their_effects_never_repeat(client):
 
 
 async def test_a_query_stops_fetching_at_rows_max(database, client):
-    await step(client, "insert", [{"id": number} for number in range(100)], table="t")
+    await step(client, "insert", [{"id": number} for number in range(2000)], table="t")
     async with refused("more than 10000 rows", ErrorClass.LIMIT):
-        await query(client, "SELECT a.id FROM t a, t b, t c, t d, t e; -- 10,000,000,000 rows")
-    rows = await query(client, "SELECT 0 AS id, a.id FROM t a, t b ORDER BY a.id DESC -- all")
-    assert (len(rows), rows[0], rows[-1]) == (10_000, {"id": 99}, {"id": 0})
+        await query(client, "SELECT a.id FROM t a, t b, t c; -- 8,000,000,000 rows")
+    rows = await query(
+        client, "SELECT 0 AS id, a.id FROM t a, t b WHERE b.id < 5 ORDER BY a.id DESC -- all"
+    )
+    assert (len(rows), rows[0], rows[-1]) == (10_000, {"id": 1999}, {"id": 0})
 
 
 async def test_writes_that_a_table_cannot_roll_back_are_reported(database, client):
-    if "mariadb" in database[0]:
+    is_myisam = "mariadb" in database[0]
+    if is_myisam:
         await database[1]("ALTER TABLE t ENGINE = MyISAM")
     with pytest.raises(StepError) as raised:
-        await step(client, "insert", [{"id": 1}, {"id": 1}], table="t", exactly_once=True)
-    expected = ("partly_written", 1) if "mariadb" in database[0] else ("integrity", 0)
+        await step(client, "insert", [{"id": 1}, {"id": 1}], table="t")
+    expected = ("partly_written", 1) if is_myisam else ("integrity", 0)
     assert (raised.value.error_code, await count(client, "t")) == expected
+    if is_myisam:
+        for is_once, error_class in (
+            (True, ErrorClass.TRANSIENT_UNKNOWN),
+            (False, ErrorClass.DATA),
+        ):
+            deadline = asyncio.get_running_loop().time() + 60
+            call = CallContext("key", 60, deadline, lambda: None, is_once=is_once)
+            async with (
+                refused("cannot be rolled back", error_class),
+                client.write_transaction(call) as connection,
+            ):
+                await connection.exec_driver_sql(f"INSERT INTO t VALUES ({2 + is_once}), (1)")

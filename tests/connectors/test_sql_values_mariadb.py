@@ -37,7 +37,9 @@ FORMS = [
     ("point", "POINT(1, 2)", POINT),
     ("json", f"'[{2**64 - 1}]'", [2**64 - 1] if IS_MYSQL else f"[{2**64 - 1}]"),
 ]
-if not IS_MYSQL:
+if IS_MYSQL:
+    FORMS.append(("vector(3)", "STRING_TO_VECTOR('[0.1, -2, 0]')", [0.1, -2.0, 0.0]))
+else:
     FORMS += [
         ("date", "'0000-00-00'", "0000-00-00"),
         ("datetime", "'0000-00-00'", "0000-00-00 00:00:00"),

@@ -4,16 +4,24 @@ By default the driver falls back to plain text if the server claims to have no T
 the middle can fake. This module prevents that, and decodes values as documents need them.
 """
 
+import struct
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Final
 
+from molecule.connectors.sql.dialects.document_values import shortest_single
 from molecule.model.encoding import lossless_json
+
+_VECTOR: Final = 242
+"""The field type of MySQL 9's VECTOR, which the driver does not know."""
 
 
 async def connect(*, needs_tls: bool, **options: Any) -> Any:
     """Open a connection. With `needs_tls`, send nothing to a server that offers no TLS."""
     import aiomysql
     from pymysql.constants import CLIENT, CR  # type: ignore[import-untyped]
+
+    # The driver decodes every other type as ASCII, before it calls a decoder.
+    aiomysql.connection.TEXT_TYPES.add(_VECTOR)
 
     class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
         """Checks the server's TLS capability before it sends credentials."""
@@ -63,4 +71,5 @@ def _decoders() -> dict[int, Any]:
         FIELD_TYPE.TIME: str,
         FIELD_TYPE.BIT: int.from_bytes,
         FIELD_TYPE.JSON: lossless_json.loads,
+        _VECTOR: lambda data: [shortest_single(each) for (each,) in struct.iter_unpack("<f", data)],
     }

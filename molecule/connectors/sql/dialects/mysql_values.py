@@ -6,11 +6,13 @@ whose name starts with a letter. Each value is therefore converted to its column
 
 import datetime as dt
 import re
+import struct
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.connectors.sql.dialects.value_conversion import json_text, modifiers, to_number
 from molecule.connectors.sql.encoded_bytes import restore_bytes
+from molecule.expression.expression import data_error
 
 _INTEGER_TYPES: Final = frozenset(
     {"tinyint", "smallint", "mediumint", "int", "bigint", "year", "bit"}
@@ -28,6 +30,8 @@ def column_value(name: str, value: Any, declared: str) -> Any:
     is_structured = kind == "longtext" and isinstance(value, dict | list)
     if is_structured or (kind == "json" and value is not None):
         return json_text(name, value)
+    if kind == "vector" and isinstance(value, list):
+        return _vector(name, value)
     value = check_storable(name, restore_bytes(value) if _BINARY_TYPE.search(kind) else value)
     if value is None or isinstance(value, bytes):
         return value
@@ -40,6 +44,14 @@ def column_value(name: str, value: Any, declared: str) -> Any:
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):
         return to_utc(value, modifiers(declared)[0] or 0)
     return str(value)
+
+
+def _vector(name: str, numbers: list[Any]) -> bytes:
+    floats = [to_number(name, each, "float", whole=False, exact=False) for each in numbers]
+    try:
+        return struct.pack(f"<{len(floats)}f", *floats)
+    except (struct.error, OverflowError):
+        raise data_error(f"{name}: a vector holds only 32-bit floats", field=name) from None
 
 
 def to_utc(value: str, digits: int = 6) -> str:
