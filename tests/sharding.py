@@ -16,14 +16,6 @@ from tests.selection import selected_suite
 _COUNT: Final = pytest.StashKey[int]()
 _NUMBERS: Final = pytest.StashKey[dict[int, int]]()
 """The shard of each worker, by the identity of its spec."""
-_WHOLE_FOLDERS: Final = ("tests/cluster/", "tests/tidy/")
-"""Folders whose files share a cluster or the parsed sources. Each goes to a different worker."""
-
-
-def shard_of(path: str, count: int) -> int:
-    """Return the number of the worker that runs a file, given by its path in the checkout."""
-    folders = (number for number, folder in enumerate(_WHOLE_FOLDERS) if path.startswith(folder))
-    return next(folders, zlib.crc32(path.encode())) % count
 
 
 class ShardScheduler(EachScheduling):
@@ -66,4 +58,4 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
         return None
     number, count = shard
     path = str(collection_path).removeprefix(f"{config.rootpath}/")
-    return shard_of(path, count) != number or None
+    return zlib.crc32(path.encode()) % count != number or None

@@ -3,9 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
-from tests.sharding import shard_of
 from tests.tidy.source import ROOT
 
 _FILES = [f"test_{number}" for number in range(8)]
@@ -49,19 +46,12 @@ def test_each_file_is_imported_and_run_once(tmp_path):
     assert (result.returncode, "[100%]" in result.stdout) == (0, True), result.stdout
 
 
-@pytest.mark.slow
 def test_a_crashed_worker_fails_the_run_and_its_shard_is_finished(tmp_path):
     result, record = run_pytest(tmp_path, crash="test_1")
     assert [line for line in record if "ran" in line] == [f"ran:{name}" for name in _FILES]
     assert (result.returncode, "1 failed, 15 passed" in result.stdout) == (1, True), result.stdout
 
 
-@pytest.mark.slow
 def test_a_file_that_is_named_runs_once(tmp_path):
     _, record = run_pytest(tmp_path, "--fast", "test_1.py")
     assert [line for line in record if "ran" in line] == ["ran:test_1"]
-
-
-def test_a_folder_that_shares_a_fixture_stays_together():
-    assert {shard_of(f"tests/cluster/{name}.py", 3) for name in _FILES} == {0}
-    assert {shard_of(f"tests/tidy/{name}.py", 3) for name in _FILES} == {1}
