@@ -18,6 +18,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "on_same_path"): 8,
     ("environments", "key_tables"): 8,
     ("fhir.search", "outcomes"): 8,
+    ("kafka", "tombstones"): 8,
+    ("kafka.publish", "tombstone"): 8,
     ("mllp.send", "ack_mode"): 8,
     ("mllp.send", "ack_wait"): 8,
     ("soap", "wss_timestamp"): 8,
