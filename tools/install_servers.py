@@ -117,6 +117,7 @@ SERVERS: Final[dict[str, Debian | Conda | Npm]] = {
     "vault": Conda("vault", "vault"),
     "gnupg-2.5": Conda("gnupg>=2.5", "gpg", "gnupg"),
     "mysql": Conda("mysql-server=9", "mysqld", "mysql"),
+    "postgresql-newest": Conda("postgresql>=17", "initdb", "postgresql"),
     "rabbitmq": Conda("rabbitmq-server>=4", "rabbitmq-server", "rabbitmq"),
     "medplum": Npm(
         "applications",
