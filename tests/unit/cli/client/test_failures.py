@@ -333,7 +333,7 @@ def test_configuration_with_faults_tells_all_of_them(tmp_path: Path) -> None:
     faults = refused.value.why.splitlines()
     assert [fault.removeprefix(f"{path}: ").partition(":")[0] for fault in faults] == [
         "id",
-        "slots",
+        "MOLECULE_SLOTS",
         "port",
     ]
 
