@@ -34,6 +34,8 @@ def open_message(job: Job, message: Any) -> Any:
     needed = [f"the key {name.upper()}" for name in sorted(recipients)[:5]]
     needed += ["a `shared_passphrase`"] if has_passphrase else []
     problem = f"the message needs {' or '.join(needed)}, which the connection does not have"
+    if any(one.public_key_algorithm in (None, "unknown") for one in sessions):
+        problem += " or cannot use; algorithms such as GnuPG's Kyber are not supported"
     raise Failure("not_decrypted", f"cannot decrypt: {problem}")
 
 

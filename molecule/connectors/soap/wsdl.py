@@ -103,7 +103,7 @@ class Wsdl:
         if bound.find(".//{*}multipartRelated") is not None:
             raise InvalidConfig("MIME attachments are not supported")
         request = abstract.find(f"{WSDL}input")
-        if request is None or bound.find(f"{WSDL}input") is None:
+        if request is None or bound.find("{*}input") is None:
             raise InvalidConfig("the operation has no input message")
         options = next((one.attrib for one in bound.iterchildren("{*}operation")), {})
         is_rpc = options.get("style", soap.get("style")) == "rpc"
@@ -145,7 +145,7 @@ class Wsdl:
         raise InvalidConfig(f"the {kind} {name} is not defined")
 
     def _message(self, abstract: Any, bound: Any, direction: str, *, is_rpc: bool) -> Message:
-        use, binding = abstract.find(WSDL + direction), bound.find(WSDL + direction)
+        use, binding = abstract.find(WSDL + direction), bound.find("{*}" + direction)
         if use is None or binding is None:
             return Message(None, {})
         parts = list(self._referenced("message", use, "message").iterchildren(f"{WSDL}part"))
