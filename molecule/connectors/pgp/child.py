@@ -22,7 +22,7 @@ from typing import Any, Final
 from molecule.connectors.pgp import packets, session_keys
 from molecule.connectors.pgp.armor import armor_of, armored, to_binary
 from molecule.connectors.pgp.decryption import open_message
-from molecule.connectors.pgp.jobs import LOCKED_KEY, Failure, Job, failing_as
+from molecule.connectors.pgp.jobs import LOCKED_KEY, Job, JobFailure, failing_as
 from molecule.connectors.pgp.keyring import (
     LEGACY_POLICIES,
     policy_of,
@@ -82,7 +82,7 @@ def _check_current(key: Any) -> None:
         is_expired = key.expiration is not None and key.expiration <= datetime.now(UTC)
         if is_expired or key.is_revoked:
             state = "has expired" if is_expired else "is revoked"
-            raise Failure("bad_key", f"the public key {key.fingerprint} {state}: replace it")
+            raise JobFailure("bad_key", f"the public key {key.fingerprint} {state}: replace it")
 
 
 def _sign(job: Job, content: bytes) -> bytes:
@@ -101,7 +101,7 @@ def _decrypt(job: Job, content: bytes) -> bytes:
     with failing_as("not_decrypted", "cannot decrypt: the input is not an OpenPGP message"):
         message = Message.from_bytes(to_binary(content))
         if message.kind != "encrypted":
-            raise Failure("not_decrypted", "cannot decrypt: the message is not encrypted")
+            raise JobFailure("not_decrypted", "cannot decrypt: the message is not encrypted")
     with failing_as("not_decrypted", "cannot decrypt: the message is corrupt or unsupported"):
         decrypted = open_message(job, message)
         plaintext = _bounded(job, decrypted.as_data_vec())
@@ -137,7 +137,7 @@ def _verify(job: Job, content: bytes) -> bytes:
 
 
 def _check_signatures(job: Job, content: bytes, signatures: list[bytes]) -> None:
-    """Raise `Failure` unless one of the signatures is valid and from one of the public keys."""
+    """Raise `JobFailure` unless one of the signatures is valid and from one of the public keys."""
     from pysequoia import Sig, verify
 
     keys = public_keys(job)
@@ -157,7 +157,7 @@ def _check_signatures(job: Job, content: bytes, signatures: list[bytes]) -> None
             f"it names {issuer}; the content was modified, that key is not a current key in "
             "`public_key`, or the hash is too weak, as SHA-1 is"
         )
-    raise Failure("bad_signature", f"invalid signature: {problem}")
+    raise JobFailure("bad_signature", f"invalid signature: {problem}")
 
 
 def _with_header(packet: bytes) -> bytes:
@@ -176,7 +176,7 @@ def _describe_keys(job: Job, _content: bytes) -> bytes:
     for key in private_keys(job) if "private_key" in job else ():
         try:
             unlocked(key.decryptor, job)
-        except Failure:
+        except JobFailure:
             unlocked(key.signer, job)
         lines.append(f"private key {key.extract_certificate().fingerprint.upper()}")
     for key in public_keys(job) if "public_key" in job else ():
@@ -194,13 +194,13 @@ _ACTIONS: Final = {
 }
 
 
-def _explained(failure: Failure, job: Job, content: bytes) -> tuple[str, ...]:
+def _explained(failure: JobFailure, job: Job, content: bytes) -> tuple[str, ...]:
     """Name the value of `allow_legacy` with which a failed job would succeed, if there is one."""
     code, message = failure.args
     levels = ["none", *LEGACY_POLICIES]
     if code in ("bad_key", "bad_signature") and message != LOCKED_KEY:
         for level in levels[levels.index(job.get("allow_legacy", "none")) + 1 :]:
-            with contextlib.suppress(Failure, MemoryError):
+            with contextlib.suppress(JobFailure, MemoryError):
                 _ACTIONS[job["action"]](job | {"allow_legacy": level}, content)
                 return code, (
                     f"pgp.{job['action']}: {_LEGACY_PROBLEMS[level]}, which is outdated; get a "
@@ -214,7 +214,7 @@ def run_job(job: Job, content: bytes) -> bytes:
     failure: tuple[str, ...] = ()
     try:
         content = _ACTIONS[job["action"]](job, content)
-    except Failure as error:
+    except JobFailure as error:
         failure, content = _explained(error, job, content), b""
     except MemoryError:
         failure, content = ("bytes_max", ""), b""

@@ -4,7 +4,7 @@ import contextlib
 from typing import Any, Final
 
 from molecule.connectors.pgp import packets, session_keys, symmetric
-from molecule.connectors.pgp.jobs import Failure, Job, failing_as
+from molecule.connectors.pgp.jobs import Job, JobFailure, failing_as
 from molecule.connectors.pgp.keyring import (
     private_keys,
     unlocked,
@@ -19,7 +19,7 @@ _PASSPHRASES_MAX: Final = 8
 
 
 def open_message(job: Job, message: Any) -> Any:
-    """Return rPGP's decrypted message. Raises `Failure` if no key fits."""
+    """Return rPGP's decrypted message. Raises `JobFailure` if no key fits."""
     sessions = message.public_key_encrypted_session_key_packets()
     recipients = {one.recipient_key_id or one.recipient_fingerprint or "" for one in sessions}
     has_passphrase = bool(message.symmetric_key_encrypted_session_key_packets())
@@ -36,7 +36,7 @@ def open_message(job: Job, message: Any) -> Any:
     problem = f"the message needs {' or '.join(needed)}, which the connection does not have"
     if any(one.public_key_algorithm in (None, "unknown") for one in sessions):
         problem += " or cannot use; algorithms such as GnuPG's Kyber are not supported"
-    raise Failure("not_decrypted", f"cannot decrypt: {problem}")
+    raise JobFailure("not_decrypted", f"cannot decrypt: {problem}")
 
 
 def _open_with_key(job: Job, message: Any, private: Any, recipients: set[str]) -> Any:

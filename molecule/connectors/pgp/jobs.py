@@ -14,21 +14,21 @@ LOCKED_KEY: Final = "cannot unlock `private_key`: check `passphrase`"
 Job = dict[str, Any]
 
 
-class Failure(Exception):
+class JobFailure(Exception):
     """An expected failure. Its arguments are the error code and the message."""
 
 
 @contextlib.contextmanager
 def failing_as(code: str, problem: str) -> Iterator[None]:
-    """Turn a library's error into a `Failure`."""
+    """Turn a library's error into a `JobFailure`."""
     try:
         yield
     except WrongPassphrase:
-        raise Failure("bad_key", LOCKED_KEY) from None
+        raise JobFailure("bad_key", LOCKED_KEY) from None
     except (RuntimeError, ValueError) as error:
         if "out of memory" in str(error).lower():
             raise MemoryError from None
-        raise Failure(code, f"{problem} ({_reason(error)})") from None
+        raise JobFailure(code, f"{problem} ({_reason(error)})") from None
 
 
 def _reason(error: Exception) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from molecule.connectors.pgp.armor import to_binary
-from molecule.connectors.pgp.jobs import Failure, Job, failing_as
+from molecule.connectors.pgp.jobs import Job, JobFailure, failing_as
 from molecule.connectors.pgp.secret_keys import (
     normalized,
 )
@@ -40,7 +40,7 @@ def policy_of(job: Job) -> Any:
 
 def _load_keys(job: Job, field: str, split: Callable[[bytes], list[Any]]) -> list[Any]:
     if field not in job:
-        raise Failure("bad_key", f"the connection has no `{field}`: set it in the environment")
+        raise JobFailure("bad_key", f"the connection has no `{field}`: set it in the environment")
     try:
         keys = [key for block in _KEY_BLOCK.findall(job[field]) for key in split(block.encode())]
     except (RuntimeError, ValueError):
@@ -49,7 +49,7 @@ def _load_keys(job: Job, field: str, split: Callable[[bytes], list[Any]]) -> lis
     if not keys:
         option = "--export-secret-keys" if field == "private_key" else "--export"
         problem = f"`{field}` is not an armored OpenPGP key: export it with `gpg --armor {option}`"
-        raise Failure("bad_key", problem)
+        raise JobFailure("bad_key", problem)
     return keys
 
 
@@ -71,7 +71,7 @@ def private_keys(job: Job, *, unlock: bool = True) -> list[Any]:
     keys = _load_keys(job, "private_key", split)
     if any(bytes(key) == bytes(key.extract_certificate()) for key in keys):
         problem = "`private_key` holds a public key: export it with `gpg --export-secret-keys`"
-        raise Failure("bad_key", problem)
+        raise JobFailure("bad_key", problem)
     return keys
 
 

@@ -5,11 +5,13 @@ Invariant: a message is acknowledged positively only after its execution is comm
 
 import asyncio
 import hashlib
+from dataclasses import replace
 from functools import partial
 from itertools import islice
-from typing import Final
+from typing import Final, cast
 
 from molecule.component.config import Config
+from molecule.component.formats.hl7.layout import Hl7Layout
 from molecule.component.formats.hl7.segments import Segment, text_at
 from molecule.component.formats.hl7.spelling import record_frame, without_escapes
 from molecule.component.formats.layouts import read_layout
@@ -101,7 +103,8 @@ class MllpListen:
     def __init__(self, config: Config) -> None:
         self._types = frozenset(config.texts("types"))
         self._charset = config.text("charset")
-        self._layout = read_layout("hl7", config.anything("layout"))
+        layout = cast("Hl7Layout", read_layout("hl7", config.anything("layout")))
+        self._layout = replace(layout, line_end="")
         self._dedup = config.optional_expression("dedup")
         self._is_original = config.text("ack_mode") == "original"
         self._connections_max = config.integer("connections_max")

@@ -12,12 +12,12 @@ _LINE_ENDS: Final = {"cr": "\r", "lf": "\n", "crlf": "\r\n", "keep": ""}
 
 @dataclass(frozen=True, slots=True)
 class Hl7Layout:
-    """HL7 v2 settings. `delimiters` and `line_end` apply only to writing."""
+    """HL7 v2 settings. `delimiters` applies only to writing."""
 
     delimiters: str = ""
     """The characters of MSH-1 and MSH-2. If empty, each message keeps its own."""
     line_end: str = "\r"
-    """If empty, each message keeps its own."""
+    """The line end to write. If empty, the reader records line ends and the writer uses them."""
     below: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """For each parent tag, the tags of the segments that nest under it."""
 

@@ -96,6 +96,7 @@ class _Reader:
     def __init__(self, options: ReadOptions, layout: Hl7Layout) -> None:
         self._options = options
         self._below = layout.below
+        self._keeps_line_ends = not layout.line_end
         self._counts = {"BTS": 0, "FTS": 0}
         self.headers: dict[str, list[Segment]] = {}
         self.has_header = False
@@ -113,6 +114,8 @@ class _Reader:
             )
         text, codec = self._decode(block)
         texts, ends = _segment_texts(text)
+        if not self._keeps_line_ends:
+            ends = [end.removesuffix(end.lstrip(" ")) + "\r" for end in ends]
         if tag == "MSH":
             message = self._message(texts, codec)
             _record_spelling(message[tag][0], texts, ends, codec)

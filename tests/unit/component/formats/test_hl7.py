@@ -181,12 +181,12 @@ def test_any_text_of_a_segment_is_written_byte_for_byte():
     for _ in range(300):
         first, second = ("".join(chance.choices(pieces, k=chance.randrange(12))) for _ in "ab")
         content = f"MSH|^~\\&|{first.replace(chr(10), '')}\rNTE|{second}\r".encode()
-        assert written(message(content), line_end="keep") == content
+        assert written(message(content, layout={"line_end": "keep"}), line_end="keep") == content
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
 def test_line_ends_become_cr_unless_they_are_kept(end):
-    value = message(REPORT.replace("\r", end))
+    value = message(REPORT.replace("\r", end), layout={"line_end": "keep"})
     assert written(value) == REPORT.encode()
     assert written(value, line_end="keep") == REPORT.replace("\r", end).encode()
 
