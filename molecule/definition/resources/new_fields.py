@@ -14,6 +14,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "auth.algorithm=?S384"): 8,
     ("*", "auth.algorithm=?S512"): 8,
     ("*", "keep_effects"): 8,
+    ("*", "layout.line_end=keep"): 8,
     ("*", "layout.wrong_counts"): 8,
     ("*", "on_same_path"): 8,
     ("environments", "key_tables"): 8,
