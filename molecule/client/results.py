@@ -23,6 +23,8 @@ class Result:
     idempotency_key: str = ""
     repeated_key: bool = False
     """Whether the key was already known, so that this is the original execution."""
+    caught_errors: int = 0
+    """The number of errors that the process handled, for example in a `catch`."""
 
     @property
     def is_active(self) -> bool:
@@ -41,6 +43,7 @@ class Result:
             error.get("message", ""),
             value.get("idempotency_key", ""),
             value.get("repeated_key", False),
+            value.get("caught_errors", 0),
         )
 
 

@@ -107,6 +107,8 @@ def result_to_json(result: SubmitResult) -> dict[str, Any]:
     }
     if result.volatile:
         body["durability"] = "volatile"
+    if result.caught_errors:
+        body["caught_errors"] = result.caught_errors
     if result.result:
         body["documents"] = orjson.Fragment(result.result)
     if result.error_code or result.error:

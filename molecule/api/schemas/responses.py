@@ -44,6 +44,7 @@ class ExecutionResult(_Answer):
     state: ExecutionState
     documents: list[ResultDocument] | None = None
     error: ErrorText | None = None
+    caught_errors: int | None = None
 
 
 class Submitted(ExecutionResult):
@@ -67,6 +68,7 @@ class BatchResult(_Answer):
     repeated_key: bool | None = None
     documents: list[ResultDocument] | None = None
     error: ErrorText | None = None
+    caught_errors: int | None = None
     problem: ProblemDocument | None = None
 
 

@@ -231,7 +231,7 @@ def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
     for execution in executions:
         error = execution.get("error")
         if execution["state"] == _DONE and (count := execution.get("caught_errors")):
-            error = f"completed with {count} caught error{'s' * (count != 1)}"
+            error = f"completed with {output.pluralize(count, 'caught error')}"
         if error:
             line = textwrap.shorten(error, _ERROR_WIDTH, placeholder=" ...")
             print(output.escape_control_characters(f"  {execution['id']}: {line}"))
@@ -456,6 +456,8 @@ def _print_rows(rows: list[dict[str, Any]], form: output.OutputFormat) -> None:
 def _exit_code(result: dict[str, Any], *, has_waited: bool) -> ExitCode:
     state = result["state"]
     if state == _DONE:
+        if count := result.get("caught_errors"):
+            output.print_status(f"completed with {output.pluralize(count, 'caught error')}")
         return ExitCode.DONE
     if state in ACTIVE and has_waited:
         output.print_status(

@@ -10,6 +10,9 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 
 FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("*.*", "empty_elements"): 8,
+    ("*.*", "nulls=nil"): 8,
+    ("*.*", "nulls=omit"): 8,
     ("*.watch", "if_grown"): 8,
     ("*", "auth.algorithm=?S384"): 8,
     ("*", "auth.algorithm=?S512"): 8,

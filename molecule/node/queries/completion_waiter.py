@@ -147,7 +147,7 @@ class CompletionWaiter:
         *,
         bytes_max: int,
     ) -> None:
-        result.state = view["state"]
+        result.state, result.caught_errors = view["state"], view.get("caught_errors", 0)
         # The reason why an active execution waits is not an error.
         if view["state"] not in ACTIVE:
             result.error_code = view.get("error_code", "")

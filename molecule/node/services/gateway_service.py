@@ -433,6 +433,7 @@ def _completed_reply(
         idempotency_key=answer.idempotency_key,
         state=ExecutionState.COMPLETED.value,
         result=end.result.inline or b"[]",
+        caught_errors=end.caught_errors,
     )
     if listens and end.HasField("answer"):
         result.answer.CopyFrom(end.answer)

@@ -400,6 +400,7 @@ def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.Sub
         result=report.result,
         error_code=report.error_code,
         error=report.error,
+        caught_errors=report.caught_errors,
         volatile=True,
     )
     if report.HasField("answer"):

@@ -282,6 +282,7 @@ class SubmitResult(_message.Message):
     ANSWER_FIELD_NUMBER: _builtins.int
     IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
     VOLATILE_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     """Empty if the submission was rejected."""
     repeated_key: _builtins.bool
@@ -304,6 +305,8 @@ class SubmitResult(_message.Message):
     """Set if the process replaced the caller's key."""
     volatile: _builtins.bool
     """Nothing was persisted: it finished or was rejected, and this result is final."""
+    caught_errors: _builtins.int
+    """Errors that the process handled."""
     @_builtins.property
     def answer(self) -> _commands_pb2.HttpAnswer:
         """Response of the `respond` step, for a listener's caller."""
@@ -326,10 +329,11 @@ class SubmitResult(_message.Message):
         answer: _commands_pb2.HttpAnswer | None = ...,
         idempotency_key: _builtins.str = ...,
         volatile: _builtins.bool = ...,
+        caught_errors: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -108,6 +108,7 @@ def filter_result(result: d.SubmitResult, disclosure: Disclosure) -> d.SubmitRes
         state=result.state,
         repeated_key=result.repeated_key,
         volatile=result.volatile,
+        caught_errors=result.caught_errors,
         error_code=ERROR_CODE(result.error_code, disclosure),
         error=(REASON if is_reason else ERROR)(result.error, disclosure),
         refused_code=result.refused_code,

@@ -12,6 +12,7 @@ from typing import Any
 import orjson
 import pytest
 
+from molecule.api.http.submissions import result_to_json
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.quota import QUOTA_KIND
@@ -407,3 +408,12 @@ async def test_more_callers_than_slots_wait_for_a_speculative_run(tmp_path, monk
         assert {result.state for result in results} == {"COMPLETED"}
         assert node.runs == ["completed"] * 21
         assert most <= node.node.state.nodes["n1"].slots < 20
+
+
+@pytest.mark.parametrize("speculates", [True, False])
+async def test_a_waiting_caller_learns_of_caught_errors(tmp_path, speculates):
+    text = "steps: [{id: t, type: try, body: [{id: a, type: raise, code: X}], catch: [{id: b, "
+    async with started(tmp_path, text + "type: log, message: x}]}]", speculates=speculates) as node:
+        result = await node.submit()
+    assert (result.state, result.caught_errors) == ("COMPLETED", 1)
+    assert result_to_json(result)["caught_errors"] == 1
