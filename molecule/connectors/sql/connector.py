@@ -324,7 +324,8 @@ class Sql:
 
     async def connect_for_replication(self) -> Any:
         """Open a PostgreSQL replication connection, with the TLS and login settings of the pool."""
-        assert isinstance(self.dialect, Postgresql)
+        if not isinstance(self.dialect, Postgresql):
+            raise InvalidConfig("url: replication requires PostgreSQL")
         return await self.dialect.connect_for_replication(self._guard)
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:

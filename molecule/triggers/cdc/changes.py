@@ -53,7 +53,8 @@ class ChangeReader:
         self._held: Batch | None = None
         """The last batch, which waits for the extent of the next so that one commit has both."""
         self._relations: dict[int, tuple[Relation, list[str]]] = {}
-        self._transaction: Begin | None = None
+        self._transaction = Begin(0, 0, 0)
+        self._is_in_transaction = False
         self._visible: Begin | None = None
         self._partial_changes = 0
         self._current_at_ms = position.current_at_ms
@@ -65,7 +66,7 @@ class ChangeReader:
         """Yield the batches that a page completes, in commit order."""
         for item in page:
             if isinstance(item, int):
-                if self._transaction is None:
+                if not self._is_in_transaction:
                     self.lsn = max(self.lsn, item)
                 continue
             for message in pgoutput.parse(item):
@@ -104,19 +105,18 @@ class ChangeReader:
                 if self._partial_changes > self._to_skip:
                     await self._add(session, message, size)
             case Begin():
-                self._transaction = message
+                self._transaction, self._is_in_transaction = message, True
                 is_new = self._branch_lsn is not None and message.commit_lsn >= self._branch_lsn
                 if is_new and self._is_rereading():
                     raise diverged_error()
             case Commit():
-                assert self._transaction is not None
+                self._is_in_transaction = False
                 self.lsn, self._partial_changes, self._to_skip = message.end_lsn, 0, 0
-                self._current_at_ms, self._transaction = self._transaction.committed_at_ms, None
+                self._current_at_ms = self._transaction.committed_at_ms
             case Relation():
                 self._relations[message.oid] = message, await _key_of(session, message)
 
     async def _add(self, session: Session, change: RowChange, size: int) -> None:
-        assert self._transaction is not None
         relation, key = self._relations[change.oid]
         if large_columns.are_needed(change, relation):
             if self._visible is not self._transaction:

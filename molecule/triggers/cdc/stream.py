@@ -10,7 +10,7 @@ from molecule.connectors.sql.dialects.base import transient_error
 from molecule.triggers.cdc import timelines
 from molecule.triggers.cdc.position import Position, format_lsn
 from molecule.triggers.cdc.replication_protocol import Page, ReplicationProtocol
-from molecule.triggers.cdc.session import Session, quote
+from molecule.triggers.cdc.session import Session, quote, setup_error
 from molecule.triggers.cdc.slot import Slot
 
 _SENDER_TIMEOUT_S: Final = 20
@@ -43,7 +43,7 @@ class Stream:
         self._protocol = protocol
         self._confirmed_lsn = lsn
         self._timeout_s = timeout_s
-        self._heartbeat = asyncio.create_task(self._beat())
+        self._beat()
 
     def confirm(self, committed: Position) -> None:
         """Release the log before a position that the cluster has committed."""
@@ -81,10 +81,9 @@ class Stream:
         self._heartbeat.cancel()
         await self._protocol.close()
 
-    async def _beat(self) -> None:
-        while True:
-            self._protocol.send_status(self._confirmed_lsn, wants_reply=True)
-            await asyncio.sleep(_HEARTBEAT_S)
+    def _beat(self) -> None:
+        self._protocol.send_status(self._confirmed_lsn, wants_reply=True)
+        self._heartbeat = asyncio.get_running_loop().call_later(_HEARTBEAT_S, self._beat)
 
 
 async def open_stream(
@@ -106,11 +105,10 @@ async def open_stream(
             with suppress(asyncpg.ObjectInUseError):
                 return await _start(client, session, slot, publication, position)
             await asyncio.sleep(_BUSY_RETRY_S)
-    raise transient_error(
+    raise setup_error(
         f"replication slot {slot.name} is in use by another client; find it by `active_pid` in "
         "pg_replication_slots, and stop it",
         "slot_in_use",
-        sent=False,
     )
 
 
