@@ -14,9 +14,10 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Request
-from molecule.engine.checkpoints import effect_codec, paused_codec, stored_quotes, stream_codec
+from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
+from molecule.engine.flow import stored_quotes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob

@@ -14,8 +14,7 @@ from typing import Any, Final
 
 from molecule.component.dispatch_client import ExecutionStarted
 from molecule.definition.process.model import StepNode
-from molecule.engine.checkpoints import stored_quotes
-from molecule.engine.flow import early_return, step_contexts, step_outcomes
+from molecule.engine.flow import early_return, step_contexts, step_outcomes, stored_quotes
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.operations import dispatch_results, same_path
 from molecule.engine.protocol import failures
