@@ -412,8 +412,8 @@ async def test_more_callers_than_slots_wait_for_a_speculative_run(tmp_path, monk
 
 @pytest.mark.parametrize("speculates", [True, False])
 async def test_a_waiting_caller_learns_of_caught_errors(tmp_path, speculates):
-    text = "steps: [{id: t, type: try, body: [{id: a, type: raise, code: X}], catch: [{id: b, "
-    async with started(tmp_path, text + "type: log, message: x}]}]", speculates=speculates) as node:
+    text = "steps: [{id: a, type: raise, code: X, on_error: continue}]"
+    async with started(tmp_path, text, speculates=speculates) as node:
         result = await node.submit()
     assert (result.state, result.caught_errors) == ("COMPLETED", 1)
     assert result_to_json(result)["caught_errors"] == 1
