@@ -23,7 +23,8 @@ groups:
     annotations:
       summary: No voter has a leader, so the cluster cannot accept or run any work.
       first: Start the voters that are down. A majority must be running and able to reach each other.
-      runbook: docs/runbooks/NoLeader.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NoLeader.md'
   - alert: QuorumAtRisk
     expr: molecule:raft_voters:spare < 1 and max without (instance, pod, state) (molecule_raft_voters{state="down"})
       > 0
@@ -36,7 +37,21 @@ groups:
     annotations:
       summary: A voter is down, and losing one more would stop the cluster.
       first: Bring the voter back. Do not restart any other voter until then.
-      runbook: docs/runbooks/QuorumAtRisk.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/QuorumAtRisk.md'
+  - alert: NodeUnhealthy
+    expr: max without (instance, pod) (molecule_node_unhealthy) > 0
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: Node {{ $labels.peer }} is unhealthy because of its {{ $labels.cause }}.
+      first: Run `molecule node show {{ $labels.peer }}` and fix the cause. The node then returns by itself.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NodeUnhealthy.md'
   - alert: ConservationGap
     expr: max without (instance, pod) (abs(molecule_conservation_gap)) > 0
     for: 60s
@@ -48,7 +63,8 @@ groups:
     annotations:
       summary: Some accepted executions are missing from the cluster state.
       first: Change nothing. Preserve the logs and data directories, and report this as a bug.
-      runbook: docs/runbooks/ConservationGap.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ConservationGap.md'
   - alert: DiskFull24h
     expr: predict_linear(molecule_storage_free_bytes[3600s], 86400) < 0
     for: 1800s
@@ -60,7 +76,8 @@ groups:
     annotations:
       summary: A disk will be full within 24 hours at the growth rate of the last hour.
       first: Run `molecule retention show` to see what is growing, then purge data or enlarge the volume.
-      runbook: docs/runbooks/DiskFull24h.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DiskFull24h.md'
   - alert: DiskReserveInUse
     expr: molecule_storage_reserve_bytes - molecule_storage_free_bytes > 0
     for: 60s
@@ -72,7 +89,8 @@ groups:
     annotations:
       summary: A disk is full except for its reserve, which accepted work is now using.
       first: Free disk space now, starting with `molecule retention purge --plan`.
-      runbook: docs/runbooks/DiskReserveInUse.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DiskReserveInUse.md'
   - alert: AdmissionRefusing
     expr: max without (instance, pod) (molecule_storage_level) > 1
     for: 60s
@@ -84,7 +102,8 @@ groups:
     annotations:
       summary: Submissions are being rejected because a disk is nearly full.
       first: Free disk space on the fullest voter. `molecule retention show` identifies it.
-      runbook: docs/runbooks/AdmissionRefusing.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/AdmissionRefusing.md'
   - alert: InDoubtOldest
     expr: max without (instance, pod) (molecule_effects_in_doubt_oldest_seconds) > 900
     for: 60s
@@ -96,7 +115,8 @@ groups:
     annotations:
       summary: An effect of {{ $labels.process }} has been in doubt for more than 15 minutes.
       first: Check in the target system whether the effect happened, then run `molecule execution resolve`.
-      runbook: docs/runbooks/InDoubtOldest.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/InDoubtOldest.md'
   - alert: TriggerUnplaced
     expr: (max without (instance, pod, state) (molecule_trigger_state{state="waiting"}) > 0) unless on
       (job, namespace) max without (instance, pod) (molecule_maintenance_mode) > 0
@@ -110,7 +130,8 @@ groups:
       summary: No node is running the trigger of {{ $labels.process }}, so it starts no executions.
       first: Check which nodes can run the trigger with `molecule process show {{ $labels.process }}`
         and `molecule node list`.
-      runbook: docs/runbooks/TriggerUnplaced.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/TriggerUnplaced.md'
   - alert: DeadlineBreached
     expr: sum without (instance, pod) (increase(molecule_deadline_breached_total{kind=~"late|documents"}[3600s]))
       > 0 or sum without (instance, pod) (max_over_time(((molecule_deadline_breached_total{kind=~"late|documents"}
@@ -125,7 +146,8 @@ groups:
     annotations:
       summary: '{{ $labels.process }} breached its deadline: {{ $labels.kind }}.'
       first: Run `molecule process show {{ $labels.process }}` to find the execution that caused the breach.
-      runbook: docs/runbooks/DeadlineBreached.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DeadlineBreached.md'
   - alert: LeaderFlapping
     expr: max without (instance, pod) (increase(molecule_raft_leader_changes_total[900s])) > 4
     for: 0s
@@ -137,7 +159,8 @@ groups:
     annotations:
       summary: The leader changed more than four times in 15 minutes.
       first: Compare the clocks, disks and network links of the voters before restarting any of them.
-      runbook: docs/runbooks/LeaderFlapping.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/LeaderFlapping.md'
   - alert: CertificateExpires72h
     expr: min without (pod) (molecule_certificate_expiry_timestamp_seconds - time()) < 259200
     for: 600s
@@ -150,7 +173,8 @@ groups:
       summary: A certificate ({{ $labels.kind }}) expires within three days, which will lock its node
         out.
       first: Renew the certificate today, and find out why it was not renewed earlier.
-      runbook: docs/runbooks/CertificateExpires72h.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/CertificateExpires72h.md'
   - alert: ClockOffset
     expr: max without (instance, pod) (abs(molecule_raft_clock_offset_seconds)) > 2
     for: 60s
@@ -162,7 +186,8 @@ groups:
     annotations:
       summary: The clock of {{ $labels.peer }} is off by more than two seconds.
       first: Fix time synchronization on {{ $labels.peer }}. No restart is needed.
-      runbook: docs/runbooks/ClockOffset.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ClockOffset.md'
   - alert: BackupTooOld
     expr: min without (instance, pod) (time() - molecule_backup_last_success_timestamp_seconds) > 93600
       or min without (instance, pod) (last_over_time(molecule_backup_last_success_timestamp_seconds[1d]))
@@ -178,7 +203,22 @@ groups:
     annotations:
       summary: No backup has succeeded in the last 26 hours.
       first: Create a backup manually, then find out why the last one failed.
-      runbook: docs/runbooks/BackupTooOld.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupTooOld.md'
+  - alert: LogArchiveBehind
+    expr: molecule_backup_log_due_timestamp_seconds - molecule_backup_log_archived_timestamp_seconds >
+      0
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The log archive is more than 15 minutes behind, so a restore would lose recent work.
+      first: Search the voters' logs for `log_not_archived`, and fix the backup location.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/LogArchiveBehind.md'
   - alert: NotificationsFailing
     expr: sum without (instance, pod, outcome) (increase(molecule_notifications_total{outcome="failed"}[900s]))
       > 0 or sum without (instance, pod, outcome) (max_over_time(((molecule_notifications_total{outcome="failed"}
@@ -193,7 +233,8 @@ groups:
     annotations:
       summary: Notifications are not being delivered through route {{ $labels.route }}.
       first: Run `molecule alert list`, because other alerts may not have been delivered.
-      runbook: docs/runbooks/NotificationsFailing.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NotificationsFailing.md'
   - alert: SiteOutboxNearlyFull
     expr: max without (instance, pod) (molecule_site_outbox_fill_ratio) > 0.8
     for: 300s
@@ -206,7 +247,8 @@ groups:
       summary: An outbox from {{ $labels.environment }} to {{ $labels.site }} is over 80% full; at 100%
         its senders wait.
       first: Run `molecule site outbox --environment {{ $labels.environment }}`, which shows the reason.
-      runbook: docs/runbooks/SiteOutboxNearlyFull.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteOutboxNearlyFull.md'
   - alert: SiteOffline
     expr: max without (instance, pod) (molecule_site_link_up) < 1
     for: 300s
@@ -218,7 +260,8 @@ groups:
     annotations:
       summary: Site {{ $labels.site }} has not been connected for five minutes.
       first: Run `molecule site show {{ $labels.site }}` at the hub, and `molecule site show` at the site.
-      runbook: docs/runbooks/SiteOffline.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteOffline.md'
   - alert: SiteRefused
     expr: max without (instance, pod) (molecule_site_link_refused) > 0
     for: 0s
@@ -231,7 +274,8 @@ groups:
       summary: 'The hub refuses site {{ $labels.site }}, or a copy of it: {{ $labels.reason }}.'
       first: Run `molecule site show {{ $labels.site }}`, and make sure that only one copy of the site
         runs.
-      runbook: docs/runbooks/SiteRefused.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteRefused.md'
   - alert: SiteCriticalAlerts
     expr: max without (instance, pod, severity) (molecule_site_alerts{severity="page"}) > 0
     for: 60s
@@ -243,7 +287,8 @@ groups:
     annotations:
       summary: Site {{ $labels.site }} reports alerts of severity page.
       first: Run `molecule site alerts {{ $labels.site }}`.
-      runbook: docs/runbooks/SiteCriticalAlerts.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteCriticalAlerts.md'
   - alert: Watchdog
     expr: vector(1)
     for: 0s
@@ -255,7 +300,8 @@ groups:
     annotations:
       summary: This alert always fires. If it stops arriving, alert delivery is broken.
       first: No action is needed as long as this alert keeps arriving.
-      runbook: docs/runbooks/Watchdog.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/Watchdog.md'
   - alert: DeadLettersGrowing
     expr: sum without (instance, pod) (increase(molecule_dead_letters_stored_total[3600s])) > 0 or sum
       without (instance, pod) (max_over_time(((molecule_dead_letters_stored_total unless max_over_time(molecule_dead_letters_stored_total[10m]
@@ -269,7 +315,8 @@ groups:
     annotations:
       summary: Documents of {{ $labels.process }} are failing and being stored as dead letters.
       first: Look for a common cause with `molecule deadletter list --process {{ $labels.process }}`.
-      runbook: docs/runbooks/DeadLettersGrowing.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DeadLettersGrowing.md'
   - alert: Quarantined
     expr: max without (instance, pod) (molecule_quarantined) > 0
     for: 300s
@@ -281,7 +328,8 @@ groups:
     annotations:
       summary: Executions of {{ $labels.process }} are quarantined because their workers crashed too often.
       first: Run `molecule why EXECUTION` on one of the quarantined executions.
-      runbook: docs/runbooks/Quarantined.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/Quarantined.md'
   - alert: CertificateExpires21d
     expr: min without (pod) (molecule_certificate_expiry_timestamp_seconds - time()) < 1814400
     for: 3600s
@@ -293,7 +341,8 @@ groups:
     annotations:
       summary: A certificate ({{ $labels.kind }}) expires within three weeks and has not been renewed.
       first: Find out why the certificate was not renewed. This is not urgent yet.
-      runbook: docs/runbooks/CertificateExpires21d.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/CertificateExpires21d.md'
   - alert: CredentialExpires
     expr: min without (instance, pod) (molecule_credential_expiry_timestamp_seconds - time()) < 604800
     for: 3600s
@@ -306,7 +355,21 @@ groups:
       summary: Credential {{ $labels.credential }} in {{ $labels.environment }} expires within a week.
       first: Get a new secret, then run `molecule credential rotate {{ $labels.credential }} --environment
         {{ $labels.environment }}`.
-      runbook: docs/runbooks/CredentialExpires.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/CredentialExpires.md'
+  - alert: ApiTokenExpires
+    expr: min without (instance, pod) (molecule_api_token_expiry_timestamp_seconds - time()) < 1209600
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The API token {{ $labels.api_token }} is in use and expires within two weeks.
+      first: Give its callers a new token, then run `molecule token revoke {{ $labels.api_token }}`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ApiTokenExpires.md'
   - alert: RetentionBehind
     expr: max without (instance, pod) (molecule_storage_level) > 0
     for: 3600s
@@ -318,7 +381,8 @@ groups:
     annotations:
       summary: Finished executions are being purged early because a disk is filling up.
       first: Check `molecule retention show`, then retain less data or give the voters more disk space.
-      runbook: docs/runbooks/RetentionBehind.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RetentionBehind.md'
   - alert: BreakerOpen
     expr: max without (instance, pod) (max_over_time(molecule_connection_breaker_state[300s])) > 1
     for: 900s
@@ -332,7 +396,8 @@ groups:
         for ten minutes.
       first: Run `molecule connection test {{ $labels.connection }} --environment {{ $labels.environment
         }}`.
-      runbook: docs/runbooks/BreakerOpen.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BreakerOpen.md'
   - alert: ConnectionUnreachableFromNode
     expr: min without (instance, pod) (molecule_connection_reachable) < 1
     for: 600s
@@ -346,7 +411,8 @@ groups:
         }}.'
       first: Compare the nodes with `molecule connection test {{ $labels.connection }} --environment {{
         $labels.environment }}`.
-      runbook: docs/runbooks/ConnectionUnreachableFromNode.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ConnectionUnreachableFromNode.md'
   - alert: DestinationUnreachable
     expr: min without (instance, pod) (molecule_network_reachable) < 1
     for: 360s
@@ -360,7 +426,8 @@ groups:
         }} in {{ $labels.environment }} needs.
       first: Run `molecule network probe --environment {{ $labels.environment }} --connection {{ $labels.connection
         }}` to see which stage fails.
-      runbook: docs/runbooks/DestinationUnreachable.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DestinationUnreachable.md'
   - alert: DestinationCertificateExpires
     expr: min without (instance, pod) (molecule_network_certificate_expiry_timestamp_seconds - time())
       < 1209600
@@ -375,7 +442,8 @@ groups:
         }} in {{ $labels.environment }}) expires within two weeks.
       first: Find the certificate with `molecule network list --environment {{ $labels.environment }}`,
         and have it renewed.
-      runbook: docs/runbooks/DestinationCertificateExpires.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DestinationCertificateExpires.md'
   - alert: SnapshotStale
     expr: molecule_raft_applied_index - molecule_raft_snapshot_index > 100000
     for: 600s
@@ -387,7 +455,8 @@ groups:
     annotations:
       summary: A voter has not written a snapshot for a long time, so its journal is growing.
       first: Check that voter's log. Its disk is probably slow, full or failing.
-      runbook: docs/runbooks/SnapshotStale.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SnapshotStale.md'
   - alert: VersionSkew
     expr: count without (version) (count without (instance, pod) (molecule_build_info)) > 1
     for: 14400s
@@ -399,7 +468,8 @@ groups:
     annotations:
       summary: Nodes have been running different software versions for hours.
       first: Check `molecule upgrade status`, then finish the upgrade or roll it back.
-      runbook: docs/runbooks/VersionSkew.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/VersionSkew.md'
   - alert: ProcessNeverRan
     expr: sum without (instance, pod, kind) (increase(molecule_deadline_breached_total{kind="never_ran"}[3600s]))
       > 0 or sum without (instance, pod, kind) (max_over_time(((molecule_deadline_breached_total{kind="never_ran"}
@@ -414,7 +484,8 @@ groups:
     annotations:
       summary: '{{ $labels.process }} was scheduled to run but did not.'
       first: Check the trigger with `molecule process show {{ $labels.process }}`.
-      runbook: docs/runbooks/ProcessNeverRan.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ProcessNeverRan.md'
   - alert: GatewayRestarts
     expr: sum without (pod, reason) (increase(molecule_gateway_restarts_total[3600s])) > 2
     for: 0s
@@ -426,7 +497,8 @@ groups:
     annotations:
       summary: The gateway of a node crashed more than twice within an hour.
       first: Search that node's log for `gateway_ended`. Its `exit` field gives the cause.
-      runbook: docs/runbooks/GatewayRestarts.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/GatewayRestarts.md'
   - alert: TelemetryDropped
     expr: sum without (instance, pod, kind) (increase(molecule_telemetry_dropped_total{kind="span"}[900s]))
       > 0 or sum without (instance, pod, kind) (max_over_time(((molecule_telemetry_dropped_total{kind="span"}
@@ -441,7 +513,8 @@ groups:
     annotations:
       summary: Trace spans are being dropped before export. Executions are not affected.
       first: Check that the trace collector is responding.
-      runbook: docs/runbooks/TelemetryDropped.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/TelemetryDropped.md'
   - alert: PendingOldest
     expr: (max without (instance, pod) (molecule_pending_oldest_seconds) > 600) unless on (job, namespace)
       max without (instance, pod) (molecule_maintenance_mode) > 0
@@ -456,7 +529,8 @@ groups:
         ten minutes.
       first: Find it with `molecule execution list --process {{ $labels.process }} --state PENDING`, then
         run `molecule why ID`.
-      runbook: docs/runbooks/PendingOldest.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/PendingOldest.md'
   - alert: SiteCertificateExpires
     expr: min without (instance, pod) (molecule_site_certificate_expiry_timestamp_seconds - time()) <
       1814400
@@ -469,7 +543,8 @@ groups:
     annotations:
       summary: The link certificate of site {{ $labels.site }} expires within three weeks.
       first: Restore the site's link, so that it can renew its certificate.
-      runbook: docs/runbooks/SiteCertificateExpires.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteCertificateExpires.md'
   - alert: RolloutHalted
     expr: max without (instance, pod) (molecule_site_rollout_halted) > 0
     for: 60s
@@ -481,7 +556,8 @@ groups:
     annotations:
       summary: The rollout of {{ $labels.environment }} to its sites has halted.
       first: Run `molecule site rollout {{ $labels.environment }}` to see which site halted it, and why.
-      runbook: docs/runbooks/RolloutHalted.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RolloutHalted.md'
   - alert: HubUnreachable
     expr: max without (instance, pod) (molecule_hub_link_up) < 1
     for: 300s
@@ -493,7 +569,8 @@ groups:
     annotations:
       summary: This site has not been connected to its hub for five minutes. It keeps running.
       first: Run `molecule site show` to see why dialling fails.
-      runbook: docs/runbooks/HubUnreachable.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/HubUnreachable.md'
   - alert: SiteOutboxStuck
     expr: max without (instance, pod) (molecule_site_outbox_oldest_seconds) > 600
     for: 300s
@@ -506,7 +583,8 @@ groups:
       summary: Events from {{ $labels.environment }} have been waiting for {{ $labels.site }} for more
         than ten minutes.
       first: Run `molecule site outbox --environment {{ $labels.environment }}`, which shows the reason.
-      runbook: docs/runbooks/SiteOutboxStuck.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteOutboxStuck.md'
   - alert: SiteEventsMissing
     expr: max without (instance, pod) (molecule_site_outbox_missing_events) > 0
     for: 60s
@@ -520,7 +598,8 @@ groups:
         to it.'
       first: Find out whether {{ $labels.site }} was restored or replaced, and send the lost documents
         again.
-      runbook: docs/runbooks/SiteEventsMissing.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteEventsMissing.md'
   - alert: ReplicationSlotBehind
     expr: max without (instance, pod) (molecule_trigger_slot_lag_seconds) > 900
     for: 300s
@@ -534,7 +613,8 @@ groups:
         retains its write-ahead log.
       first: Run `molecule process show {{ $labels.process }}` to see whether the trigger is paused or
         failing.
-      runbook: docs/runbooks/ReplicationSlotBehind.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ReplicationSlotBehind.md'
   - alert: ApprovalWaiting
     expr: max without (instance, pod, reason) (molecule_waiting_oldest_seconds{reason="approval"}) > 86400
     for: 60s
@@ -546,4 +626,5 @@ groups:
     annotations:
       summary: '{{ $labels.process }} has been waiting for an approval for more than a day.'
       first: Run `molecule approval list --process {{ $labels.process }}`.
-      runbook: docs/runbooks/ApprovalWaiting.md
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ApprovalWaiting.md'
