@@ -167,17 +167,12 @@ async def test_what_no_queue_takes_fails_for_good(client: Amqp) -> None:
     assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "not_found")
 
 
-async def test_a_rejection_is_unknown_unless_the_queue_is_seen_to_be_full(client, server):
-    queue = await a_queue(server, "empty", x_max_length=0, x_overflow="reject-publish")
-    error = await refusal(client, publish(queue))
-    assert (error.error_class, error.error_code) == (UNKNOWN, "not_taken")
-
-
 async def test_a_full_queue_is_no_loss_and_takes_more_later(client: Amqp, server: Server) -> None:
     queue = await a_queue(server, "full", x_max_length=1, x_overflow="reject-publish")
     await performed(client, publish(queue), {"id": 0})
     error = await refusal(client, publish(queue))
-    assert (error.error_class, error.error_code) == (ErrorClass.TRANSIENT_DEFINITE, "not_taken")
+    # The broker says the same when the queue's node was lost, which may have the message.
+    assert (error.error_class, error.error_code) == (UNKNOWN, "not_taken")
     assert len(await emptied(server, queue)) == 1
     await performed(client, publish(queue), {"id": 2})
 

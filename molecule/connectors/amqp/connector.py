@@ -31,8 +31,6 @@ _CONNECT_TIMEOUT_S: Final = 10
 _NOT_ALLOWED: Final = 530
 _LIMIT_REACHED: Final = re.compile(r"limit (of )?\(\d")
 """Matches a connection or channel limit, which is a temporary condition."""
-_QUEUE_CHECK_S: Final = 1.0
-"""Shorter than the restart of a broker node."""
 _HEARTBEAT_S: Final = 20
 """The broker requeues a lost consumer's messages after about twice this interval."""
 
@@ -138,8 +136,6 @@ class Amqp:
 
     async def publish(self, message: "AbstractMessage", route: Route, call: CallContext) -> None:
         """Publish a message and wait for the broker's confirmation. Raises `StepError`."""
-        from aio_pika.exceptions import DeliveryError, PublishError
-
         sent = False
         try:
             with translate_library_cancellation():
@@ -151,13 +147,8 @@ class Amqp:
                     exchange = await channel.get_exchange(route.exchange, ensure=False)
                     call.before_send()
                     sent = True
-                    try:
-                        with self._liveness.awaiting_response():
-                            await exchange.publish(message, route.key, mandatory=route.mandatory)
-                    except DeliveryError as error:
-                        if not isinstance(error, PublishError):
-                            await _raise_if_queue_is_full(channel, route)
-                        raise
+                    with self._liveness.awaiting_response():
+                        await exchange.publish(message, route.key, mandatory=route.mandatory)
         except Exception as error:  # noqa: BLE001 - classified below
             raise classify_error(error, sent=sent) from None
 
@@ -206,26 +197,6 @@ class Amqp:
         if connection.transport is not None:
             await connection.transport.ready()  # A broker that blocks publishers is not dead.
         return await self._liveness.passes(round_trip)
-
-
-async def _raise_if_queue_is_full(channel: "AbstractChannel", route: Route) -> None:
-    """Raise a definite error if the only queue of a rejected message is running and not empty.
-
-    The broker also rejects a message whose queue has lost its node, but that queue does not answer.
-    An exchange may have passed the message to other queues, which a client cannot list.
-    """
-    from aio_pika.exceptions import AMQPError
-
-    if route.exchange:
-        return
-    try:
-        async with asyncio.timeout(_QUEUE_CHECK_S):
-            queue = await channel.declare_queue(route.key, passive=True)
-    except (AMQPError, TimeoutError):
-        return
-    if queue.declaration_result.message_count:
-        message = f"the broker rejected the message, because the queue {route.key} is full"
-        raise refused(message, "not_taken", ErrorClass.TRANSIENT_DEFINITE)
 
 
 @contextmanager

@@ -60,11 +60,11 @@ _STRING_PROPERTIES: Final = {
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: connection failure, the broker is out of memory or disk, or "
-            "the queue is full and `exchange` is empty. transient.unknown: no confirmation, the "
-            "queue lost its broker node, or one queue of an exchange rejected the message, which "
-            "others may have stored. permanent: unroutable message, exchange not found, or "
-            "access denied."
+            "transient.definite: connection failure, or the broker is out of memory or "
+            "disk. transient.unknown: no confirmation, or a queue rejected the message "
+            "(the queue is full, or it lost its broker node and may have stored the "
+            "message). permanent: unroutable message, exchange not found, or access "
+            "denied."
         ),
         across_failover=(
             "A message that may have been published is not resent. The message ID is the "
