@@ -125,7 +125,9 @@ def _without_doctype(text: str) -> str:
     if "<!DOCTYPE" not in text:
         return text
     root = parse_xml(text, is_schema=True)
-    return "\n" * (root.sourceline - 1) + str(import_etree().tostring(root, encoding="unicode"))
+    return "\n" * (int(root.sourceline) - 1) + str(
+        import_etree().tostring(root, encoding="unicode")
+    )
 
 
 def _message(error: Any) -> str:

@@ -168,7 +168,8 @@ class SoapCall:
         return self._parse_result(body, detail)
 
     def _parse_result(self, body: Any, detail: str) -> Reply:
-        decoder, headers = Decoder(self._schemas, self._keeps_empty), {}
+        decoder = Decoder(self._schemas, self._keeps_empty)
+        headers: dict[str, Any] = {}
         try:
             value = self._decode_body(body, decoder)
             header = body.getparent().find("{*}Header")

@@ -105,7 +105,7 @@ class Wsdl:
         request = abstract.find(f"{WSDL}input")
         if request is None or bound.find("{*}input") is None:
             raise InvalidConfig("the operation has no input message")
-        options = next((one.attrib for one in bound.iterchildren("{*}operation")), {})
+        options: Any = next((one.attrib for one in bound.iterchildren("{*}operation")), {})
         is_rpc = options.get("style", soap.get("style")) == "rpc"
         faults = [
             element

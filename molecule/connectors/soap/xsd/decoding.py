@@ -80,7 +80,9 @@ class Decoder:
     def _named(self, node: Any, element: Element) -> dict[str, Any]:
         """Return the value of an element whose name does not follow from its field."""
         value = self._value(node, element, keeps_empty=True)
-        fields = {keys.NIL: True} if _is_nil(node) and value is None else as_map(value)
+        fields: dict[str, Any] = (
+            {keys.NIL: True} if _is_nil(node) and value is None else as_map(value)
+        )
         attributes = self._scalar_attributes.pop(node, {})
         if type_name := attributes.pop("xsi:type", ""):
             fields[keys.TYPE] = type_name

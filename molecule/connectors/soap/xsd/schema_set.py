@@ -255,7 +255,7 @@ class SchemaSet:
             if body.node.tag == f"{XS}extension" and base is not ANY_TYPE:
                 attributes.has_wildcard = base.has_any_attribute
                 is_mixed = is_mixed or base.is_mixed
-                if content and isinstance(base.content, Particle):
+                if isinstance(content, Particle) and isinstance(base.content, Particle):
                     content = Particle(Group("sequence", (base.content, content)))
                 content = content or base.content
         if wrapper.node.tag == f"{XS}simpleContent" or isinstance(base, SimpleType):
