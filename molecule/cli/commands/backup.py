@@ -177,7 +177,12 @@ def release(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Resume a process that has been held since a restore."""
-    body = {"assume": assume, "triggers": triggers, "environment": environment, "reason": reason}
+    body: dict[str, str | int] = {
+        "assume": assume,
+        "triggers": triggers,
+        "environment": environment,
+        "reason": reason,
+    }
     if verify_for:
         body["verify_for_ms"] = parse_duration_ms(verify_for, "--verify-for")
     shared.request_and_print(
