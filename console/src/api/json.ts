@@ -1,6 +1,14 @@
 const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
 const LONG_NUMBER = /[\d.]{16}/;
 
+// A process file's large integers are bigints, which `JSON.stringify` would refuse.
+Object.defineProperty(BigInt.prototype, "toJSON", {
+  configurable: true,
+  value(this: bigint) {
+    return rawJSON?.(String(this)) ?? String(this);
+  },
+});
+
 /**
  * Parse JSON without rounding long numbers.
  *

@@ -1,5 +1,7 @@
 /** Parse YAML with source ranges, reading scalars the way the server does. */
 
+import "@/api/json";
+
 import { isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
 import type { Pair, ParsedNode } from "yaml";
 
@@ -22,6 +24,7 @@ export interface YamlDocument {
 const NULL = /^(|~|null|Null|NULL)$/;
 const BOOLEAN = /^(true|True|TRUE|false|False|FALSE)$/;
 const INTEGER = /^[-+]?\d+$/;
+const CANONICAL_INTEGER = /^-?[1-9]\d*$/;
 const FLOAT = /^[-+]?(\.\d+|\d+(\.\d*)?)([eE][-+]?\d{1,3})?$/;
 const CACHED_DOCUMENTS = 6;
 /** Short files parse quickly, and would push a long one out of the cache. */
@@ -37,7 +40,10 @@ export function resolvePlain(text: string): unknown {
   if (NULL.test(text)) return null;
   if (BOOLEAN.test(text)) return text.toLowerCase() === "true";
   const number = Number(text);
-  if (INTEGER.test(text)) return text.length <= 18 && Number.isSafeInteger(number) ? number : text;
+  if (INTEGER.test(text)) {
+    if (text.length <= 18 && Number.isSafeInteger(number)) return number;
+    return CANONICAL_INTEGER.test(text) ? BigInt(text) : text;
+  }
   return FLOAT.test(text) && Number.isFinite(number) ? number : text;
 }
 

@@ -44,7 +44,7 @@ export function printInline(value: unknown, inFlow: boolean, quote?: Quote): str
   if (typeof value === "string") return printString(value, inFlow, quote);
   if (Array.isArray(value)) return `[${value.map(printFlowItem).join(", ")}]`;
   if (isFields(value)) return `{${Object.entries(value).map(printFlowEntry).join(", ")}}`;
-  // The server reads an integer beyond 2^53 as a string, unless it has an exponent.
+  // Without an exponent, the server would take the rounded digits for an exact integer.
   const isHuge = typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
   return isHuge ? value.toExponential() : String(value ?? null);
 }
