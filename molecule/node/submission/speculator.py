@@ -30,8 +30,9 @@ from molecule.wire.v1 import worker_pb2 as w
 _SKIPS_MAX: Final = 256
 _CHEAP_US: Final = 1_000
 """Steps that take longer than this gain more from other nodes' workers than from a saved commit."""
-_TURN_RUNS_MAX: Final = 4
-"""The longest wait for a turn, as a multiple of `speculative_run_ms_max`."""
+_TURN_MS_MAX: Final = 15_000
+_CHEAP_RUNNING_MAX: Final = 64
+"""More cheap runs than this only queue in the workers, where they would time out."""
 
 
 class Worker(Protocol):
@@ -100,7 +101,7 @@ class Speculator:
             return None
         demand = self._demands.get(name)
         if demand is not None and demand.step_us <= _CHEAP_US:
-            turn_ms = min(wait_ms // 2, _TURN_RUNS_MAX * self._limits.speculative_run_ms_max)
+            turn_ms = min(wait_ms // 2, _TURN_MS_MAX)
             await demand.turns.wait(lambda: self._free_turns(version, submission), turn_ms / 1_000)
         state = self._state()
         if not self._may_start(state, version, submission):
@@ -139,7 +140,7 @@ class Speculator:
             return sys.maxsize
         blocker = placement.immediate_start_blocker(state, version, submission, node)
         if not blocker:
-            return node.slots_free - self._running
+            return min(node.slots_free, _CHEAP_RUNNING_MAX) - self._running
         # It would have to wait for the queued executions of its own process in any case.
         is_behind_own = blocker in {"no_slot", "others_wait"} and any(
             (lane.environment, lane.process) == (submission.environment, version.process)
