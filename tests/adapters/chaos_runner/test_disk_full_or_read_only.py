@@ -53,6 +53,9 @@ class Node:
         assert node == "n1"
         self.deeds.append("back")
 
+    async def wait_until_ready(self, *nodes: str) -> None:
+        self.deeds += [f"{node} ready" for node in nodes]
+
     def cluster(self) -> ClusterUnderTest:
         return cast("ClusterUnderTest", self)
 
@@ -75,7 +78,7 @@ async def test_a_full_disk_is_confirmed_and_emptied(node: Node, is_greedy: bool)
     assert result["free_bytes"] == {"n1": 0}
     await fault.end(node.cluster())
     assert node.volumes["n1"].free_bytes() == before
-    assert node.deeds == ["back"]
+    assert node.deeds == ["back", "n1 ready"]
 
 
 async def test_a_full_disk_that_its_node_does_not_see_is_not_confirmed(node: Node) -> None:
