@@ -180,6 +180,7 @@ async def old_software_stops(cluster: MixedVersionCluster, node: str, release: s
 
     async def look() -> bool | None:
         logged = cluster.log(node)[written:]
-        return "does not know" in logged or "the snapshot follows rules" in logged or None
+        refusals = ("does not know", "the snapshot follows rules", "unsupported rules version")
+        return any(refusal in logged for refusal in refusals) or None
 
     await wait_for(look, "the old node to stop", 120, lambda: cluster.log(node)[written:])
