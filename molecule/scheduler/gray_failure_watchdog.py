@@ -163,12 +163,14 @@ class Watchdog:
             or self._last_progress_ms.get(node.id, 0) > since_ms
         ):
             return ""
-        processes = {each.process for each in held.values()}
         elsewhere = Counter(
             process for _, other, process in self._progress_events if other != node.id
         )
-        if any(elsewhere[process] < limits.watchdog_stuck_min for process in processes):
+        # A process that rarely runs proves nothing, but must not hide the stall of the others.
+        stuck = [each for each in stuck if elsewhere[each.process] >= limits.watchdog_stuck_min]
+        if len(stuck) < limits.watchdog_stuck_min:
             return ""
+        processes = {each.process for each in stuck}
         for name, others in self._tracked.items():
             is_slow_there = any(
                 each.since_ms <= since_ms and each.process in processes for each in others.values()

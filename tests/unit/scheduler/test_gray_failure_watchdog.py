@@ -110,6 +110,14 @@ def test_a_slow_target_moves_nothing() -> None:
     assert own.after(90, busy="n3") is None, "nobody else ended anything of this process"
 
 
+def test_one_execution_of_a_rare_process_does_not_hide_a_stall() -> None:
+    watched = Watched()
+    watched.replica.deploy("slow")
+    watched.start("n2", "a", "b", "c")
+    watched.start("n2", "d", process="slow")
+    assert isinstance(watched.after(90, busy="n3"), DrainStalledNode)
+
+
 def test_a_step_that_went_on_is_a_sign_of_life() -> None:
     watched = Watched()
     watched.start("n2", "a", "b", "c", "d")
