@@ -126,5 +126,5 @@ def test_a_release_with_older_rules_stops_at_a_finalized_upgrade(
     request = replay({"log": log}) | {"log": [entry]}
     with pytest.raises(AssertionError, match=r"install the (same )?version .*other nodes"):
         replay_in(release, sources, request)
-    with pytest.raises(AssertionError, match=r"that this software does not know|follows rules"):
+    with pytest.raises(AssertionError, match=r"does not know|follows rules|unsupported rules"):
         replay_in(release, sources, replay(request) | {"log": []})

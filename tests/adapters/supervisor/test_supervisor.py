@@ -115,7 +115,9 @@ async def test_a_worker_that_cannot_be_started_is_told_as_dead(tmp_path: Path) -
     supervisor = a_supervisor(tmp_path, f"want worker and exit {EXIT_CONFIG}")
     supervisor._programs = replace(supervisor._programs, worker=(str(tmp_path / "no-program"),))
     assert await ran(supervisor) == EXIT_CONFIG
-    assert told(tmp_path) == ["node heard {'worker_died': 'w1', 'pid': 0, 'exit': 1}"]
+    (heard,) = told(tmp_path)
+    assert heard.startswith("node heard {'worker_died': 'w1', 'pid': 0, 'exit': 1, 'start_error':")
+    assert "no-program" in heard
 
 
 async def test_a_machine_without_room_for_a_process_ends_nobody(

@@ -317,7 +317,7 @@ def test_cluster_status_says_what_may_be_lost(shell: Shell, service: FakeGateway
         "",
     ]
     row = result.stdout.splitlines()[-1].split()
-    assert row[:7] == ["n1", "yes", "yes", "yes", "no", "no", "128"]
+    assert row[:8] == ["n1", "yes", "yes", "yes", "no", "no", "-", "128"]
 
 
 @pytest.mark.parametrize(
