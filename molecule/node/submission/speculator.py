@@ -4,16 +4,12 @@ The ordinary path commits the submission, assigns it, runs it and commits the re
 can run first, because discarding its result leaves no trace. One command then carries both the
 submission and the result, and the state machine decides whether to use that result.
 
-Under overload, a cheap process waits here for its turn instead of overflowing to the ordinary path.
-That path costs nearly twice as much, and its queue would then keep every later run from starting.
-
 Invariant: whatever happens to the run, the submission is still proposed.
 """
 
 import asyncio
-import sys
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Final, Protocol
 
 from molecule.cluster.rules.scheduling import placement, speculation
@@ -23,16 +19,10 @@ from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import NodeId
 from molecule.node.agent.service import Agent
 from molecule.node.clocks.cluster_clock import boottime_us
-from molecule.node.submission.turn_queue import TurnQueue
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
 _SKIPS_MAX: Final = 256
-_CHEAP_US: Final = 1_000
-"""Steps that take longer than this gain more from other nodes' workers than from a saved commit."""
-_TURN_MS_MAX: Final = 15_000
-_CHEAP_RUNNING_MAX: Final = 64
-"""More cheap runs than this only queue in the workers, where they would time out."""
 
 
 class Worker(Protocol):
@@ -51,19 +41,6 @@ class _Backoff:
     penalty: int = 0
     """The number of submissions to skip after the latest abandoned run."""
     skips_left: int = 0
-
-
-@dataclass(slots=True)
-class _Demand:
-    """The cost of a process's recent runs, and its submissions that wait for a turn."""
-
-    step_us: int = 0
-    turns: TurnQueue = field(default_factory=TurnQueue)
-
-    def record(self, end: c.EndAttempt) -> None:
-        """Update the moving average. One preempted run must not make the process seem costly."""
-        step_us = min(sum(step.duration_us for step in end.steps), 4 * _CHEAP_US)
-        self.step_us += (step_us - self.step_us) // 16
 
 
 class Speculator:
@@ -87,7 +64,6 @@ class Speculator:
         self._on_run = on_run
         self._running = 0
         self._backoffs: dict[tuple[str, str], _Backoff] = {}
-        self._demands: dict[tuple[str, str], _Demand] = {}
 
     async def run(
         self, submission: c.SubmitExecution, version: Version, wait_ms: int
@@ -95,16 +71,9 @@ class Speculator:
         """Return the command with the submission and its result, or None for the ordinary path."""
         if not speculation.is_eligible(version, submission) or not submission.input.inline:
             return None
-        environment = submission.environment
+        state, environment = self._state(), submission.environment
         name = (environment, version.process)
-        if self._should_skip(name, version):
-            return None
-        demand = self._demands.get(name)
-        if demand is not None and demand.step_us <= _CHEAP_US:
-            turn_ms = min(wait_ms // 2, _TURN_MS_MAX)
-            await demand.turns.wait(lambda: self._free_turns(version, submission), turn_ms / 1_000)
-        state = self._state()
-        if not self._may_start(state, version, submission):
+        if self._should_skip(name, version) or not self._may_start(state, version, submission):
             return None
         worker = self._least_busy()
         if worker is None:
@@ -123,7 +92,6 @@ class Speculator:
         self._record(name, version, is_completed=is_completed)
         if reply is None or not is_completed:
             return None
-        (demand or self._demands.setdefault(name, _Demand())).record(reply.completed.end)
         command = c.Command(version=1, submit_completed=reply.completed)
         completed = command.submit_completed
         completed.environment_digest = digest
@@ -131,22 +99,6 @@ class Speculator:
         hint = completed.submission.hint
         hint.node, hint.incarnation = self._node, self._agent.core.incarnation
         return command
-
-    def _free_turns(self, version: Version, submission: c.SubmitExecution) -> int:
-        """Return how many submissions may stop waiting: all of them if waiting cannot help."""
-        state = self._state()
-        node = state.nodes.get(self._node)
-        if node is None or (version.process, version.id) not in state.versions:
-            return sys.maxsize
-        blocker = placement.immediate_start_blocker(state, version, submission, node)
-        if not blocker:
-            return min(node.slots_free, _CHEAP_RUNNING_MAX) - self._running
-        # It would have to wait for the queued executions of its own process in any case.
-        is_behind_own = blocker in {"no_slot", "others_wait"} and any(
-            (lane.environment, lane.process) == (submission.environment, version.process)
-            for lane in state.lanes
-        )
-        return 0 if is_behind_own else sys.maxsize
 
     def _may_start(
         self, state: ClusterState, version: Version, submission: c.SubmitExecution

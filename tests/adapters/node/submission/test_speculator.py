@@ -389,27 +389,6 @@ async def test_runs_that_are_abandoned_together_count_once(tmp_path: Path) -> No
         assert node.runs == ["abandoned"] * 3 + ["completed"]
 
 
-async def test_more_callers_than_slots_wait_for_a_speculative_run(tmp_path, monkeypatch):
-    monkeypatch.setattr("molecule.node.submission.speculator._CHEAP_US", 10**9)
-    async with started(tmp_path, MAP) as node:
-        await node.submit(key="first")
-        run, running, most = node.request, 0, 0
-
-        async def slow_run(request):
-            nonlocal running, most
-            running += 1
-            most = max(most, running)
-            await asyncio.sleep(0.01)
-            running -= 1
-            return await run(request)
-
-        monkeypatch.setattr(node, "request", slow_run)
-        results = await asyncio.gather(*(node.submit(key=f"k{each}") for each in range(20)))
-        assert {result.state for result in results} == {"COMPLETED"}
-        assert node.runs == ["completed"] * 21
-        assert most <= node.node.state.nodes["n1"].slots < 20
-
-
 @pytest.mark.parametrize("speculates", [True, False])
 async def test_a_waiting_caller_learns_of_caught_errors(tmp_path, speculates):
     text = "steps: [{id: a, type: raise, code: X, on_error: continue}]"
