@@ -99,6 +99,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "sizing example": sizing.example,
     "performance-restate": partial(performance, "performance-restate"),
     "performance-limits": partial(performance, "performance-limits"),
+    "performance-overload": partial(performance, "performance-overload"),
     "performance-documents": partial(performance, "performance-documents"),
     "performance-servers": partial(performance, "performance-servers"),
     "performance-room": partial(performance, "performance-room"),

@@ -33,8 +33,8 @@ class SubmissionEndpoints:
     async def submit(self, request: RawRequest) -> Response:
         """Submit one execution."""
         api = self._api
-        is_shedding = api.admission.is_shedding(api.retry_timing.now_s())
-        if is_shedding and request.header(b"idempotency-key") is None:
+        has_key = request.header(b"idempotency-key") is not None
+        if not has_key and api.admission.is_shedding(api.retry_timing.now_s()):
             # Without a key the request cannot be a repetition, so skip its body and the node.
             return self._overloaded.response(request=request.id)
         limits, wait_ms = self._limits, self._wait_ms(request.scope["query_string"])

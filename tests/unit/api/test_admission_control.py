@@ -68,6 +68,36 @@ def test_only_a_request_accepted_after_the_last_rejection_ends_shedding(sent_s, 
     assert admission.is_shedding(2.1) == is_shedding
 
 
+def overloaded(queue_starts_at, *, seconds, arrivals_per_s=3000, answers_per_s=1000):
+    """Offer load to a gateway whose node process sheds while a queue exists."""
+    admission, in_flight, answered = AdmissionControl(512), 0, 0
+    for number in range(seconds * arrivals_per_s):
+        now_s = number / arrivals_per_s
+        while answered < now_s * answers_per_s:
+            answered += 1
+            if in_flight:
+                in_flight -= 1
+                admission.release(now_s)
+        if admission.is_shedding(now_s):
+            continue
+        if admission.admit(now_s):
+            in_flight += 1
+        elif in_flight > queue_starts_at:
+            admission.record_shed(now_s)
+    return admission, in_flight
+
+
+@pytest.mark.parametrize("slots", [128, 384])
+def test_overload_keeps_about_as_many_requests_in_flight_as_can_run(slots):
+    _, in_flight = overloaded(slots, seconds=10)
+    assert 0.8 * slots < in_flight < 1.2 * slots
+
+
+def test_the_full_limit_applies_again_when_the_rejected_callers_are_gone():
+    admission, in_flight = overloaded(128, seconds=10)
+    assert all(admission.admit(11.5) for _ in range(511 - in_flight))
+
+
 @pytest.fixture
 def no_burst(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("molecule.api.http.admission_control._BURST_S", 0.0)
