@@ -98,6 +98,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "sizing": sizing.measurements,
     "sizing example": sizing.example,
     "performance-restate": partial(performance, "performance-restate"),
+    "performance-backlog": partial(performance, "performance-backlog"),
     "performance-limits": partial(performance, "performance-limits"),
     "performance-overload": partial(performance, "performance-overload"),
     "performance-documents": partial(performance, "performance-documents"),

@@ -28,7 +28,8 @@ _RETRY_AFTER_S: Final = 1.0
 counted once, and fewer of them than the configured limit end the overload.
 """
 _ADJUSTMENT: Final = 1 / 8
-_LOWEST_PART: Final = 8
+_LOWEST_PART: Final = 5
+"""Fewer requests in flight would make commits smaller, and therefore more expensive each."""
 
 
 class AdmissionControl:
