@@ -48,6 +48,7 @@ class BenchmarkResult:
 
 
 CLUSTER: Final = BenchmarkResult("performance")
+BACKLOG: Final = BenchmarkResult("performance-backlog")
 DOCUMENTS: Final = BenchmarkResult("performance-documents")
 DISK: Final = BenchmarkResult("performance-room")
 
@@ -56,7 +57,7 @@ def measurements() -> str:
     """Return the table of measured costs."""
     cpu_ms = sum(CLUSTER.details("W1", "no-op, 128")["cpu_us_each"].values()) / 1_000
     mapped = DOCUMENTS.median("W6", "a map of ten")
-    restart_s = CLUSTER.median("W4", "a voter killed")
+    restart_s = BACKLOG.median("W4", "a voter killed")
     failover_s = CLUSTER.median("W3", "another node killed") / 1_000
     rows = (
         ("Cluster throughput, one request per execution", _throughput("no-op, 128"), "W1"),
@@ -128,7 +129,7 @@ def _idle_node_mb() -> float:
 def _backlog_mb() -> float:
     """Return the memory that 100,000 pending executions of 1 kB add to a voter's node process."""
     idle_mb = float(CLUSTER.details("W5", "three idle nodes with a worker")["by_role"]["node"]) / 3
-    return CLUSTER.median("W4", "node process of a voter") - idle_mb
+    return BACKLOG.median("W4", "node process of a voter") - idle_mb
 
 
 def _execution_kb() -> float:
