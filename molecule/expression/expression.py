@@ -12,6 +12,7 @@ from typing import Any, Final, NoReturn
 import orjson
 
 from molecule.expression import long_numbers
+from molecule.expression.columns import Columns, Evaluated
 from molecule.expression.engine import Engine, ExpressionError, Program
 from molecule.expression.json_text import to_text
 from molecule.expression.names import Names
@@ -63,12 +64,48 @@ class Expression:
         except ExpressionError as fault:
             refuse(fault, field=self.field, source=self.source)
 
+    @property
+    def copied_field(self) -> str | None:
+        """The field's name, if the expression is only a top-level field such as `order_id`."""
+        return None
+
+    @property
+    def is_constant(self) -> bool:
+        """True if the expression certainly does not read the document. It may read variables."""
+        return False
+
+    def over(self, rows: Columns, properties: Mapping[str, Any], names: Names) -> Evaluated:
+        """Evaluate against each row of a batch, with the same results and errors as `of`."""
+        result = Evaluated([NOTHING] * len(rows), {})
+        for index, row in enumerate(rows.values()):
+            try:
+                result.values[index] = self.of(row, properties, names)
+            except StepError as error:
+                result.errors[index] = error
+        return result
+
+    def condition_over(
+        self, rows: Columns, properties: Mapping[str, Any], names: Names
+    ) -> Evaluated:
+        """Evaluate a condition for each row. A result other than true or false is a data error."""
+        result = self.over(rows, properties, names)
+        if set(map(type, result.values)) <= {bool}:
+            return result
+        values = list(result.values)
+        for index, value in enumerate(values):
+            if type(value) is not bool and index not in result.errors:
+                values[index], result.errors[index] = NOTHING, self._not_boolean(value)
+        return Evaluated(values, dict(sorted(result.errors.items())))
+
     def is_true(self, document: Document, names: Names) -> bool:
         """Evaluate a condition. Any result other than true or false is a data error."""
         value = self.value(document, names)
         if value is True or value is False:
             return bool(value)
-        raise data_error(
+        raise self._not_boolean(value)
+
+    def _not_boolean(self, value: Any) -> StepError:
+        return data_error(
             f"{self.field}: {_preview(self.source)} must return true or false, but returned "
             f"{format_value(value)}",
             field=self.field,

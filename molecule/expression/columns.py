@@ -1,0 +1,39 @@
+"""The interface through which an expression reads a batch of rows, and its result for the batch."""
+
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from molecule.model.errors import StepError
+
+
+class Columns(Protocol):
+    """A batch of rows that can be read one field at a time."""
+
+    def __len__(self) -> int: ...
+
+    @property
+    def names(self) -> tuple[str, ...] | None:
+        """The fields of every row, or None unless all rows are objects with the same fields."""
+        ...
+
+    def column(self, name: str) -> list[Any]:
+        """Return each row's value of a field in `names`. The caller must not change the list."""
+        ...
+
+    def values(self) -> list[Any]:
+        """Return each row's whole value, which is expensive unless `names` is None."""
+        ...
+
+
+@dataclass(slots=True)
+class Evaluated:
+    """The result of an expression for each row of a batch.
+
+    The list may be one of the batch's own columns, and rows may share a value, so the caller must
+    change neither.
+    """
+
+    values: list[Any]
+    """The result for each row. It is `NOTHING` for a row that failed."""
+    errors: dict[int, StepError]
+    """The error of each row that failed, by its index."""
