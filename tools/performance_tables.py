@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from tools import bulk_tables
 from tools.benchmark_labels import label
 from tools.repository import ROOT
 
@@ -26,7 +27,22 @@ def performance(name: str = "performance") -> str:
     if not path.exists():
         return "No result has been recorded."
     result = json.loads(path.read_text(encoding="utf-8"))
+    if "bulk" in result:
+        return bulk_section(result)
     return comparison_table(result) if "peer" in result else table(result)
+
+
+def bulk_section(result: Mapping[str, Any]) -> str:
+    """Return Markdown for the bulk jobs: compared with dlt, or on Molecule alone by size."""
+    jobs = result["bulk"]
+    runs = len(next(iter(jobs[0]["times"].values()))["runs"])
+    if "peer" not in result:
+        method = "One run of each." if runs == 1 else f"Medians of {runs} runs."
+        return f"{_caption(result)} {method}\n\n{bulk_tables.scale(jobs)}"
+    sizes = " and ".join(f"{rows:,}" for rows in sorted({job["rows"] for job in jobs}))
+    method = "One pair" if runs == 1 else f"Medians of {runs} pairs"
+    tables = bulk_tables.comparison(jobs, result["peer"]["version"])
+    return f"{_caption(result)} {method}, with {sizes} rows.\n\n{tables}"
 
 
 def table(result: Mapping[str, Any]) -> str:

@@ -6,6 +6,7 @@ unexpectedly, the benchmark fails and reports no results.
 
 import argparse
 import asyncio
+import contextlib
 import json
 import os
 import signal
@@ -35,12 +36,15 @@ from tests.bench import (
 )
 from tests.bench.applications import workload as applications
 from tests.bench.bench_cluster import BenchCluster, Disturbed
+from tests.bench.bulk import comparison as bulk
+from tests.bench.bulk import dlt_install
+from tests.bench.bulk import jobs as bulk_jobs
 from tests.bench.depth import workload as depth
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
 from tests.bench.growth import workload as growth
 from tests.bench.hybrid import workload as hybrid
-from tests.bench.peer import comparison, executions, restate_install
+from tests.bench.peer import comparison, executions, installer, restate_install
 from tools import performance_tables
 
 
@@ -165,8 +169,9 @@ def _parse_arguments() -> argparse.Namespace:
     )
     selection.add_argument(
         "--peer",
-        choices=["restate"],
-        help="install this system (needs npm) and compare Molecule with it in alternating pairs",
+        choices=["restate", "dlt"],
+        help="install this system and compare Molecule with it in alternating pairs "
+        "(restate needs npm, dlt needs PostgreSQL)",
     )
     parser.add_argument(
         "--runs", type=int, help="runs of each workload (default: 3), or pairs (default: 5)"
@@ -184,12 +189,48 @@ def _parse_arguments() -> argparse.Namespace:
         "--pending", type=int, help="backlog size in W4 (default: 100,000, or 6,000 with --quick)"
     )
     parser.add_argument("--plot", type=Path, metavar="FILE", help="draw W16 in FILE as SVG")
+    _add_bulk_options(parser)
     arguments = parser.parse_args()
+    if arguments.peer != "dlt" and (
+        arguments.job or arguments.rows or arguments.nodes or arguments.without_peer
+    ):
+        parser.error("--job, --rows, --nodes and --without-peer need --peer dlt")
+    if arguments.rows and min(arguments.rows) < bulk.WARM_UP_ROWS:
+        parser.error(f"--rows must be at least {bulk.WARM_UP_ROWS}")
     if arguments.runs is not None and arguments.runs < 1:
         parser.error("--runs must be at least 1")
     if arguments.plot and (arguments.peer or growth.NAME not in (arguments.only or _ALL)):
         parser.error(f"--plot needs workload {growth.NAME}")
     return arguments
+
+
+def _add_bulk_options(parser: argparse.ArgumentParser) -> None:
+    options = parser.add_argument_group("bulk jobs (--peer dlt)")
+    options.add_argument(
+        "--job",
+        action="append",
+        metavar="NAME",
+        choices=bulk_jobs.PROCESSES,
+        help="run only this job: %(choices)s (repeatable; default: all)",
+    )
+    options.add_argument(
+        "--rows",
+        action="append",
+        type=int,
+        metavar="N",
+        help="number of rows (repeatable; default: 200,000, or 20,000 with --quick)",
+    )
+    options.add_argument(
+        "--nodes",
+        type=int,
+        choices=(1, 3),
+        help="cluster size (default: 1, and also 3 for the jobs that have a goal for it)",
+    )
+    options.add_argument(
+        "--without-peer",
+        action="store_true",
+        help="time only Molecule, once unless --runs is given",
+    )
 
 
 def _run_workloads(arguments: argparse.Namespace, scale: Scale) -> None:
@@ -220,6 +261,30 @@ def _compare_with_restate(arguments: argparse.Namespace, scale: Scale) -> None:
         _log(line)
 
 
+def _compare_with_dlt(arguments: argparse.Namespace, scale: Scale) -> None:
+    plan = bulk.Plan(
+        jobs=[job for job in bulk_jobs.JOBS if not arguments.job or job.process in arguments.job],
+        sizes=sorted(set(arguments.rows or [20_000 if scale.is_quick else 200_000])),
+        nodes=[arguments.nodes] if arguments.nodes else [1, 3],
+        pairs=arguments.runs or (1 if arguments.without_peer else 5),
+        has_peers=not arguments.without_peer,
+    )
+    result = _conditions(scale)
+    if plan.has_peers:
+        _log(f"installing dlt into {dlt_install.FOLDER}, unless it is there")
+        result["peer"] = {"name": "dlt", "version": dlt_install.install()}
+    compared = bulk.Comparison(plan, _log)
+
+    async def measure_and_save() -> None:
+        async with contextlib.aclosing(compared.measure()) as pairs:
+            async for _ in pairs:
+                result["bulk"] = compared.results()
+                _save(result, arguments.json)
+
+    asyncio.run(measure_and_save())
+    sys.stdout.write(f"\n{performance_tables.bulk_section(result)}\n")
+
+
 def _conditions(scale: Scale) -> dict[str, Any]:
     return {
         "machine": machine.description(),
@@ -244,9 +309,10 @@ def main() -> int:
         kills=arguments.kills,
         pending=arguments.pending or (6_000 if arguments.quick else 100_000),
     )
+    commands = {None: _run_workloads, "restate": _compare_with_restate, "dlt": _compare_with_dlt}
     try:
-        (_compare_with_restate if arguments.peer else _run_workloads)(arguments, scale)
-    except (Disturbed, restate_install.InstallFailed) as error:
+        commands[arguments.peer](arguments, scale)
+    except (Disturbed, installer.InstallFailed) as error:
         sys.stderr.write(f"benchmark failed: {error}\n")
         return 1
     except KeyboardInterrupt:

@@ -1,5 +1,6 @@
 """Read the machine's description and the resource usage of processes from /proc."""
 
+import contextlib
 import os
 import platform
 import subprocess
@@ -85,6 +86,12 @@ def pss_mb(pid: int) -> float:
         if line.startswith("Pss:"):
             return int(line.split()[1]) / 1024
     return 0.0
+
+
+def reset_peak(pid: int) -> None:
+    """Make `peak_mb` start again from the process's current resident memory."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        (_PROC / str(pid) / "clear_refs").write_text("5", encoding="utf-8")
 
 
 def peak_mb(pid: int) -> float:

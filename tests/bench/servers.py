@@ -31,7 +31,7 @@ BY_CPU: Final = Goal("W8", "that, for each second of a processor of all of them"
 MESSAGES: Final = Goal("W9", "messages of RabbitMQ, each an execution", "executions/s")
 SHARE: Final = Goal("W9", "that, part of the rate of batches just before", "%", 70, at_least=True)
 
-_ENVIRONMENT: Final = "servers"
+ENVIRONMENT: Final = "servers"
 _WITHIN_S: Final = 600.0
 _HEAD: Final = (
     "molecule: 1\nprocess: {name}\nowner: bench@example.com\ntrigger: {trigger}\nsteps:\n"
@@ -148,21 +148,21 @@ async def apply(
     connections: Mapping[str, Mapping[str, str]],
 ) -> None:
     environment = {
-        "environment": _ENVIRONMENT,
+        "environment": ENVIRONMENT,
         "connections": connections,
         "triggers": {name: "on" for name, text in processes.items() if "type: manual" not in text},
     }
     files = {f"processes/{name}.yaml": text for name, text in processes.items()}
     for name, connector in connectors.items():
         files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: {connector}\n"
-    files[f"environments/{_ENVIRONMENT}.yaml"] = json.dumps(environment)
-    await site.post(await site.leader(), "/apply", {"files": files}, environment=_ENVIRONMENT)
+    files[f"environments/{ENVIRONMENT}.yaml"] = json.dumps(environment)
+    await site.post(await site.leader(), "/apply", {"files": files}, environment=ENVIRONMENT)
 
 
 async def _run(site: BenchCluster) -> float:
     """Load the file and return the seconds from submission to completion."""
     node = await site.leader()
-    body = {"process": "load", "environment": _ENVIRONMENT, "input": {"name": "flights.csv"}}
+    body = {"process": "load", "environment": ENVIRONMENT, "input": {"name": "flights.csv"}}
     began = time.perf_counter()
     execution = (await site.post(node, "/executions", body))["execution"]
 

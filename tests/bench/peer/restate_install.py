@@ -1,11 +1,11 @@
 """Install the latest Restate server and Python SDK into a folder that Git ignores."""
 
 import json
-import subprocess
 import sys
 from pathlib import Path
 from typing import Final
 
+from tests.bench.peer.installer import run
 from tests.tidy.source import ROOT
 
 FOLDER: Final = ROOT / ".venv-restate"
@@ -15,20 +15,16 @@ _VERSIONS: Final = FOLDER / "versions.json"
 _PACKAGES: Final = FOLDER / "node_modules" / "@restatedev"
 
 
-class InstallFailed(Exception):
-    """Raised when npm or pip is missing or fails."""
-
-
 def install() -> dict[str, str]:
     """Install Restate unless it is installed, and return the versions of its server and SDK."""
     if not _VERSIONS.exists():
-        _run(sys.executable, "-m", "venv", FOLDER)
-        _run(PYTHON, "-m", "pip", "install", "restate-sdk", "hypercorn", "aiohttp", "uvloop")
+        run(sys.executable, "-m", "venv", FOLDER)
+        run(PYTHON, "-m", "pip", "install", "restate-sdk", "hypercorn", "aiohttp", "uvloop")
         # The only install script among the dependencies reports the installation to a third party.
         quietly = ("--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
-        _run("npm", "install", *quietly, "--prefix", FOLDER, "@restatedev/restate-server@latest")
+        run("npm", "install", *quietly, "--prefix", FOLDER, "@restatedev/restate-server@latest")
         package = json.loads((_PACKAGES / "restate-server" / "package.json").read_bytes())
-        sdk = _run(PYTHON, "-c", "import importlib.metadata as m; print(m.version('restate-sdk'))")
+        sdk = run(PYTHON, "-c", "import importlib.metadata as m; print(m.version('restate-sdk'))")
         _VERSIONS.write_text(json.dumps({"version": package["version"], "sdk": sdk.strip()}))
     return dict(json.loads(_VERSIONS.read_bytes()))
 
@@ -36,13 +32,3 @@ def install() -> dict[str, str]:
 def server() -> Path:
     """Return the native server. The package's own command would add a Node.js process."""
     return next(_PACKAGES.glob("restate-server-*/bin/restate-server"))
-
-
-def _run(*command: str | Path) -> str:
-    try:
-        return subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    except FileNotFoundError:
-        raise InstallFailed(f"installing Restate needs {command[0]}, which was not found") from None
-    except subprocess.CalledProcessError as error:
-        shown = " ".join(map(str, command))
-        raise InstallFailed(f"{shown} failed:\n{error.stderr[-2000:]}") from None

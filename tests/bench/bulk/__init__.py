@@ -1,0 +1,1 @@
+"""Bulk loads, compared with dlt and with the database alone."""
