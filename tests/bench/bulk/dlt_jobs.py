@@ -19,15 +19,15 @@ BATCH_ROWS = 100_000
 
 def pipeline(destination=None):
     return dlt.pipeline(
-        pipeline_name=os.environ["SCHEMA"],
-        dataset_name=os.environ["SCHEMA"],
+        pipeline_name=os.environ["PIPELINE"],
+        dataset_name=os.environ["PIPELINE"],
         destination=destination or dlt.destinations.postgres(os.environ["TARGET"]),
     )
 
 
 def csv_load():
     import duckdb
-    import pyarrow  # noqa: F401 - imported before the clock starts
+    import pyarrow as pa  # noqa: F401 - imported before the clock starts
 
     @dlt.resource(primary_key="id")
     def sales():
@@ -42,7 +42,7 @@ def csv_load():
 
 def source_table():
     import connectorx  # noqa: F401 - imported before the clock starts
-    import pyarrow  # noqa: F401
+    import pyarrow as pa  # noqa: F401
     from dlt.sources.sql_database import sql_table
 
     return lambda **settings: sql_table(

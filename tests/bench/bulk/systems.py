@@ -121,7 +121,7 @@ class Dlt:
     async def run(self, job: Job) -> Timing:
         testbed = self._testbed
         settings = {
-            "SCHEMA": self.schema(job),
+            "PIPELINE": self.schema(job),
             "SINCE": orders.LAST_COPY if job.existing else "2000-01-01T00:00:00+00:00",
             "SELECT_SALES": _SELECT_SALES,
             "API": testbed.api_url,
