@@ -8,10 +8,15 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 `test` do I/O.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
 
+from molecule.component.batches.contract import RowKeys
+from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.batches.time_limits import RollingTimeouts
 from molecule.component.http_answer import Answer
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
@@ -212,6 +217,22 @@ class CallContext:
     """
     is_once: bool = field(default=False, kw_only=True)
     """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
+    takes_long_lists: bool = field(default=False, kw_only=True)
+    """True if the result may have any number of values, because they are held in batches."""
+    list_builder: ListBuilder | None = field(default=None, kw_only=True)
+    """Collects a result that may not fit in memory. It is set if `takes_long_lists` is, and the
+    operation has the attribute `reads_batches`.
+    """
+    rolling_timeouts: RollingTimeouts | None = field(default=None, kw_only=True)
+    """Set if `timeout_s` is a default, which then applies to each batch of `list_builder`."""
+    row_keys: RowKeys | None = field(default=None, kw_only=True)
+    """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
+
+    def time_limit(self, grace_s: float = 0.0) -> AbstractAsyncContextManager[object]:
+        """Return a context that raises `TimeoutError` after `timeout_s` plus `grace_s`."""
+        if self.rolling_timeouts is None:
+            return asyncio.timeout(self.timeout_s + grace_s)
+        return self.rolling_timeouts.limit(self.timeout_s + grace_s)
 
 
 @dataclass(frozen=True, slots=True)

@@ -348,6 +348,10 @@ class Spec:
     )
     returns: bool = False
     """True if the step's output goes directly to the end of the called process or the execution."""
+    by_row: bool = False
+    """True if a plain step's output for a document depends on that document alone, and the step
+    never waits, responds or ends the execution. A long list then passes through it in batches.
+    """
     output_schema: ValueSchema | None = None
     """For an imported operation: the schema of its result."""
     over_http: bool = False

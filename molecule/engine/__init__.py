@@ -10,5 +10,6 @@ Terms used throughout this package:
 * A position is the serialized frame tree in a checkpoint, from which a later owner resumes.
 * A sequence is dropped when a scope around it has failed or ended, so nothing new starts in it.
 * A detached branch is a copy of the frames on which one in-doubt document continues separately.
+* A batch is one document that stands for many consecutive documents of a long list.
 * A part is a child execution that runs one iteration of a distributed `foreach`.
 """

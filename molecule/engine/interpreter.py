@@ -15,6 +15,7 @@ from molecule.component.child_execution import PART
 from molecule.component.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.batches import local_steps, progress
 from molecule.engine.checkpoints import commits, environment_values, positions
 from molecule.engine.checkpoints.commits import Committer
 from molecule.engine.control import blocks, failure_propagation, sequences, start_at_step, streaming
@@ -27,6 +28,7 @@ from molecule.engine.operations import (
     waits,
 )
 from molecule.engine.protocol.events import (
+    BatchesRan,
     Committed,
     Event,
     PartsRead,
@@ -35,12 +37,14 @@ from molecule.engine.protocol.events import (
     RequestHeld,
     RequestPerformed,
     RequestsPrepared,
+    RowsRead,
     Started,
     StepRan,
     TimerFired,
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, StartTimer
+from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     Branches,
@@ -101,6 +105,7 @@ class Interpreter:
                 self._start(event)
             case (
                 StepRan()
+                | BatchesRan()
                 | PartsRead()
                 | RequestsPrepared()
                 | RequestPerformed()
@@ -109,6 +114,8 @@ class Interpreter:
                 | RequestDelayed()
             ):
                 self._on_call_result(event)
+            case RowsRead():
+                progress.on_rows_read(run, event)
             case Committed():
                 self._on_committed(event)
             case TimerFired():
@@ -198,6 +205,7 @@ class Interpreter:
     def _on_call_result(
         self,
         event: StepRan
+        | BatchesRan
         | PartsRead
         | RequestsPrepared
         | RequestPerformed
@@ -213,6 +221,11 @@ class Interpreter:
         match event, frame:
             case StepRan(), Local():
                 sequences.on_step_ran(run, frame, event)
+            case BatchesRan(), Batched():
+                if sequences.may_continue(run, frame.sequence):
+                    local_steps.on_ran(run, frame, event)
+            case BatchesRan(), Effects():
+                effects.on_expanded(run, frame, event)
             case PartsRead(), Streamed():
                 streaming.on_batch_read(run, frame, event)
             case RequestsPrepared(), Effects():
@@ -272,6 +285,9 @@ def _resume(run: Run, sequence: Sequence) -> None:
         case Streamed():
             if sequence.inner.inner is None and not run.is_closing and not sequence.dropped:
                 streaming.read_next(run, sequence.inner)
+        case Batched():
+            if sequences.may_continue(run, sequence):
+                local_steps.proceed(run, sequence.inner)
         case Compensation():
             pass  # its only child is resumed separately
         case Paths() | Foreach() | Try() | Repeat() | Branches():

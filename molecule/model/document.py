@@ -2,6 +2,7 @@
 
 A document's value is JSON-like (None, bool, int, float, str, list, dict), bytes, or `Stored`. A
 document's id is derived from its parent and position, so repeating a step produces the same ids.
+In a long list, one document with a `Batch` value stands for many.
 """
 
 from collections.abc import Iterable
@@ -50,6 +51,68 @@ class Stored:
         return sum(part.size_bytes for part in self.parts)
 
 
+class Batch(Stored):
+    """Consecutive documents of a long list: `count` rows of one stored part, from row `start`.
+
+    `parent` and `first` determine the documents' ids; see `encoding/rows.py`. `row_bytes` is the
+    mean size of a value as JSON. `local` keeps the worker's own copy of the part for as long as the
+    batch is in use. Only the engine and the worker see batches, never a step's ordinary methods.
+    """
+
+    __slots__ = ("count", "first", "local", "parent", "row_bytes", "start")
+
+    def __init__(
+        self,
+        part: DocumentRef,
+        count: int,
+        row_bytes: int,
+        *,
+        start: int = 0,
+        parent: str = "",
+        first: int = 0,
+        local: object = None,
+    ) -> None:
+        super().__init__("batch", (part,))
+        self.count, self.row_bytes, self.start = count, row_bytes, start
+        self.parent, self.first, self.local = parent, first, local
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Batch) and (self.id, self.parts) == (other.id, other.parts)
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+    def __repr__(self) -> str:
+        return f"Batch({self.id})"
+
+    @property
+    def id(self) -> DocumentId:
+        """The id of the document that holds this batch. It descends from `parent`."""
+        name = f"{self.first + self.start}+{self.count}-{self.parts[0].digest[:12]}"
+        return DocumentId(f"{self.parent}.{name}" if self.parent else name)
+
+    def changed(self, **fields: Any) -> "Batch":
+        """Return a copy with other values for some attributes."""
+        current = {name: getattr(self, name) for name in Batch.__slots__}
+        return Batch(self.parts[0], **current | fields)
+
+    def held_by(self, like: "Document") -> "Document":
+        """Return a document for this batch, with the media type and properties of `like`."""
+        return Document(self.id, self, like.media_type, like.properties)
+
+    def divide(self, document: "Document", count: int) -> list["Document"]:
+        """Return documents for the first `count` rows and for the rest."""
+        rest = self.changed(start=self.start + count, count=self.count - count)
+        return [self.changed(count=count).held_by(document), rest.held_by(document)]
+
+    def join(self, document: "Document", following: "Document") -> "Document | None":
+        """Reverse `divide`, or return None if `following` does not continue this batch."""
+        rest = self.changed(start=self.start + self.count, count=following.value.count)
+        if rest.held_by(document) != following:
+            return None
+        return self.changed(count=self.count + rest.count).held_by(document)
+
+
 @dataclass(frozen=True, slots=True)
 class Document:
     """A payload with its media type and properties. Steps create new documents and never mutate."""
@@ -85,10 +148,20 @@ class Document:
 
         A `Stored` value is replaced by its name and size. Other values are unchanged.
         """
-        if not isinstance(self.value, Stored):
+        if not isinstance(self.value, Stored) or isinstance(self.value, Batch):
             return self
         return self.with_value({"name": self.value.name, "size_bytes": self.value.size_bytes})
 
     def told(self) -> "Document":
         """Return `summarized()`. This former name of the method is kept for compatibility."""
         return self.summarized()
+
+
+def is_batch(document: Document) -> bool:
+    """Return whether the document stands for several documents of a long list."""
+    return type(document.value) is Batch
+
+
+def count_documents(documents: Iterable[Document]) -> int:
+    """Return the number of documents, counting all that a batch stands for."""
+    return sum(item.value.count if type(item.value) is Batch else 1 for item in documents)

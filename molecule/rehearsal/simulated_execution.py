@@ -35,11 +35,13 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Awaited,
     Commit,
+    ExpandBatches,
     FailedDocument,
     Finish,
     PerformRequest,
     PrepareRequests,
     ReadParts,
+    RunBatches,
     RunStep,
     StartTimer,
     StepNote,
@@ -249,7 +251,7 @@ class SimulatedExecution:
                     case StartTimer():
                         due_ms = self._now_ms + instruction.delay_ms
                         heapq.heappush(self._timers, (due_ms, instruction.timer))
-                    case ReadParts():
+                    case ReadParts() | RunBatches() | ExpandBatches():
                         # Mocked responses are held in memory, so no document is ever stored.
                         invariant(False, "a test case cannot have stored documents")
                     case Commit():

@@ -12,8 +12,10 @@ from typing import Any
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
+from molecule.engine.state.batch_frame import Batching
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
 from molecule.engine.state.frames import Effects, Pages, Sequence
+from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import EffectKey
@@ -47,6 +49,8 @@ def encode(
             "items": documents(frame.pages.items),
             "next": block(block_of(encode_request(frame.pages.next_request))),
         }
+    if frame.batching is not None:
+        tree["batching"] = frame.batching.removed
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -87,6 +91,9 @@ def restore(
     frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
     if pages := tree.get("pages"):
         frame.pages = Pages(request(pages["next"]), pages["count"], documents(pages["items"]))
+    if "batching" in tree:
+        has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
+        frame.batching = Batching(span=int(has_intent), removed=tree["batching"])
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = request(tree["request"])

@@ -9,7 +9,7 @@ from typing import Any
 
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
-from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.flow import compensation
 from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import DocumentList, Parents
@@ -82,6 +82,8 @@ class FrameDecoder:
         node = sequence.steps[sequence.index]
         if "pending" in tree:
             return paused_codec.restore(sequence, node, tree, self.documents)
+        if "batched" in tree:
+            return batch_codec.restore(sequence, node, tree, self.documents)
         if node.kind == "operation":
             return effect_codec.restore(
                 sequence, node, tree, documents=self.documents, request=self.request

@@ -14,13 +14,14 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Request
-from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
 from molecule.engine.flow import stored_quotes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
+from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import Block, DocumentList, Parents
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
@@ -42,8 +43,9 @@ from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef
-from molecule.model.encoding import delayed_requests, lossless_json, quoted_secrets
+from molecule.model.encoding import delayed_requests, load_progress, lossless_json, quoted_secrets
 from molecule.model.encoding.delayed_requests import DelayedRequest
+from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.runtime.execution_states import WaitReason
@@ -99,6 +101,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     }
     if run.may_repeat:
         tree["may_repeat"] = True
+    if run.load is not None:
+        tree[load_progress.FIELD] = asdict(run.load)
     if run.caught_errors:
         tree["caught_errors"] = run.caught_errors
     if run.written.listed:
@@ -174,6 +178,8 @@ def restore(
     run.written = WrittenFiles(reader.documents(tree.get("written", [])))
     run.returned = reader.documents(tree.get("returned", []))
     run.documents_failed = tree["documents_failed"]
+    if load_progress.FIELD in tree:
+        run.load = LoadProgress(**tree[load_progress.FIELD])
     run.caught_errors = tree.get("caught_errors", 0)
     if run.failure_share is not None and "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])
@@ -274,6 +280,8 @@ class _FrameEncoder:
         match inner:
             case Effects():
                 return effect_codec.encode(inner, self.documents, self._block)
+            case Batched():
+                return batch_codec.encode(inner, self.documents)
             case Local():
                 return {}
             case Paused():

@@ -44,6 +44,7 @@ from molecule.engine.state.frames import (
     children,
 )
 from molecule.engine.state.run_state import Run
+from molecule.model.document import count_documents
 
 
 def start(
@@ -318,7 +319,7 @@ def _start_stage(
 def _complete(run: Run, block: Scope) -> None:
     if isinstance(block, Try) and block_results.into_field(block.node):
         block.outputs = block_results.with_result(block, _remaining_inputs(run, block))
-    detached_branches.record_block_in_timeline(run, block, len(block.outputs))
+    detached_branches.record_block_in_timeline(run, block, count_documents(block.outputs))
     if run.facts.part_of and block.sequence.parent is None:
         run.lost |= block.lost
     if _is_unordered(block):

@@ -10,6 +10,7 @@ from typing import Final
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.batches import local_steps, writes
 from molecule.engine.control import blocks, streaming
 from molecule.engine.flow import (
     compensation,
@@ -59,11 +60,17 @@ def advance(run: Run, sequence: Sequence) -> None:
     node = sequence.steps[sequence.index]
     if run.observer is not None:
         run.observer.step_started(node, sequence.documents)
+    # Only an execution that has had a long list has progress.
+    has_batches = run.load is not None and sequence.documents.has_batches
+    if has_batches and not (node.kind == "operation" and writes.is_supported(run, node)):
+        local_steps.start(run, sequence, node)
+        return
     if node.kind == "operation":
         if node.spec.per == "list" and (failure := whole_lists.join(sequence, node)) is not None:
             run.fail_step(sequence, failure)
             return
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
+        operation.batching = writes.batching_for(run, sequence, node)
         effects.proceed(run, operation)
         return
     if streaming.should_stream(sequence):

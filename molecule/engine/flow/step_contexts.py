@@ -5,6 +5,7 @@ repeated step sees the same values.
 """
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.contract import StepContext
@@ -102,7 +103,9 @@ class NameResolver:
         if isinstance(caught, DocumentList):
             entry = caught.find_ancestor(document.id) if document is not None else None
             caught = entry.value if entry is not None else None
-        return as_variable(caught) if caught is not None else _error_of(document)
+        if caught is not None:
+            return as_variable(caught)
+        return _error_in(document.properties) if document is not None else None
 
     def _parent(self, document: Document) -> object:
         above = document.id.rpartition(".")[0]
@@ -137,6 +140,18 @@ def for_documents(
     return tuple(StepContext(path, resolver.names(document), tables) for document in documents)
 
 
+def for_batch(run: Run, sequence: Sequence, node: StepNode, first: Document) -> StepContext:
+    """Return the context that documents share, without what `with_properties` adds for each."""
+    bare = Document(first.id, None)
+    return StepContext(node.path, names(run, sequence, bare), run.process.tables)
+
+
+def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
+    """Return the variables for a document, given those of `for_batch`."""
+    error = shared.error or _error_in(properties)
+    return replace(shared, trigger=properties.get(TRIGGER_PROPERTY), error=error)
+
+
 def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
     """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
     # Known limit: `when` is evaluated for a whole list without yielding to the event loop, so a
@@ -167,12 +182,21 @@ def effect_key(
     A step's `effect_key` expression replaces the generated key.
     """
     if node.effect_key is None:
-        rounds = "".join(f"~{number}" for number in iterations_at(run, sequence))
-        return EffectKey(f"{run.facts.origin}/{node.path}/{document.id}{rounds}")
+        return EffectKey(f"{key_scope(run, node)}/{document.id}{key_suffix(run, sequence)}")
     try:
         return EffectKey(node.effect_key.text(document, names(run, sequence, document)))
     except StepError as error:
         return failures.from_error(error).at(node.path)
+
+
+def key_scope(run: Run, node: StepNode) -> str:
+    """Return the start of a step's generated effect keys."""
+    return f"{run.facts.origin}/{node.path}"
+
+
+def key_suffix(run: Run, sequence: Sequence) -> str:
+    """Return the end of the generated effect keys, which tells iterations apart."""
+    return "".join(f"~{number}" for number in iterations_at(run, sequence))
 
 
 def iterations_at(run: Run, sequence: Sequence) -> list[int]:
@@ -205,9 +229,9 @@ def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
     return None
 
 
-def _error_of(document: Document | None) -> object:
-    """Return the error that `validate` or `on_error: continue` attached to the document."""
-    error = document.properties.get(ERROR_PROPERTY) if document is not None else None
+def _error_in(properties: dict[str, Any]) -> object:
+    """Return the error that `validate` or `on_error: continue` attached to a document."""
+    error = properties.get(ERROR_PROPERTY)
     return (
         error if isinstance(error, dict) and error.keys() >= {"class", "code", "message"} else None
     )

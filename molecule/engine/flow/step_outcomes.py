@@ -3,6 +3,7 @@
 Both settings mean the same for every step type, and are implemented only here.
 """
 
+from collections.abc import Iterable
 from collections.abc import Sequence as SequenceOf
 from dataclasses import replace
 from typing import Any
@@ -15,7 +16,7 @@ from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Scope, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document, Stored
+from molecule.model.document import Batch, Document, Stored
 from molecule.model.effect import ErrorClass
 
 OUTPUT_ERROR_CODE = "output"
@@ -51,7 +52,19 @@ def with_values(
             # otherwise each result would carry the whole list as its parent
             if node.spec.per != "list":
                 run.register_parent(sequence, document)
-            return [document.child(place, value) for place, value in enumerate(values)]
+            return _children(document, values)
+
+
+def _children(parent: Document, values: Iterable[Any]) -> list[Document]:
+    children, position = [], 0
+    for value in values:
+        if isinstance(value, Batch):
+            children.append(value.changed(parent=parent.id, first=position).held_by(parent))
+            position += value.count
+        else:
+            children.append(parent.child(position, value))
+            position += 1
+    return children
 
 
 def with_documents(

@@ -1,10 +1,10 @@
-"""Run operations: prepare a request per document, commit what it needs, send it, handle the reply.
+"""Run operations: prepare each request, commit what it needs, send it and handle the reply.
 
 When a request may be sent depends on its effect:
 
 * `pure`: after the results of earlier effects are committed.
 * `idempotent`: after every external result it may depend on is committed, so that a repeat sends
-  the same bytes. Up to `effects_per_checkpoint_max` documents are sent between two checkpoints.
+  the same bytes. Up to `effects_per_checkpoint_max` requests are sent between two checkpoints.
 * `once`: after its own intent is committed, together with all of the above.
 
 Invariant: a `once` request is sent again only if it is known not to have happened.
@@ -16,6 +16,7 @@ from molecule.component.contract import Request
 from molecule.component.dispatch_client import ExecutionStarted
 from molecule.component.paging import page_key
 from molecule.component.queue_clients import TakenItems
+from molecule.engine.batches import progress, writes
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
@@ -34,6 +35,7 @@ from molecule.engine.operations import (
 )
 from molecule.engine.operations.in_doubt import EffectOutcome
 from molecule.engine.protocol.events import (
+    BatchesRan,
     OpenIntent,
     RequestFailed,
     RequestHeld,
@@ -42,10 +44,12 @@ from molecule.engine.protocol.events import (
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests
-from molecule.engine.state.frames import Compensation, Effects, Prepared, Sequence, Stage
+from molecule.engine.state.batch_frame import Batching
+from molecule.engine.state.frames import NO_KEY, Compensation, Effects, Prepared, Sequence, Stage
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
+from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 
 
@@ -54,6 +58,12 @@ def proceed(run: Run, frame: Effects) -> None:
     while True:
         if frame.sequence.dropped or frame.next >= len(frame.sequence.documents):
             break
+        if not frame.batch and frame.batching is not None:
+            if error_catching.has_failed_input(frame.sequence, _current(frame)):
+                frame.next += 1
+                continue
+            if _start_batch(run, frame, frame.batching):
+                return
         if not frame.batch:
             _prepare(run, frame)
             if frame.stage is Stage.PREPARING:
@@ -71,6 +81,38 @@ def proceed(run: Run, frame: Effects) -> None:
             return
     if not frame.sequence.dropped:
         operation_progress.complete(run, frame)
+
+
+def _current(frame: Effects) -> Document:
+    return frame.sequence.documents[frame.next]
+
+
+def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
+    """Start a request for several documents; return False if the next document goes alone."""
+    request = writes.next_request(run, frame, state)
+    if request is None:
+        if is_batch(_current(frame)):
+            writes.expand_current(run, frame)
+        return is_batch(_current(frame))
+    frame.needs, frame.request = writes.needs(run, state), request
+    scope = step_contexts.key_scope(run, frame.node)
+    suffix = step_contexts.key_suffix(run, frame.sequence)
+    frame.key = EffectKey(f"{scope}/{_current(frame).id}{suffix}")
+    send(run, frame)
+    return True
+
+
+def on_expanded(run: Run, frame: Effects, event: BatchesRan) -> None:
+    """Continue with the documents of the current batch."""
+    if isinstance(event.outputs, Failure):
+        run.fail_step(frame.sequence, event.outputs)
+        return
+    documents = [item for item in event.outputs if isinstance(item, Document)]
+    if run.open.pop(frame.key, None) is not None:
+        _abandon(run, frame, documents)
+    elif frame.batching is not None:
+        writes.on_expanded(frame, frame.batching, documents)
+        proceed(run, frame)
 
 
 def resume(run: Run, frame: Effects) -> None:
@@ -124,7 +166,8 @@ def perform(run: Run, frame: Effects) -> None:
     if frame.node.effect is Effect.ONCE and run.facts.assume and not frame.is_known_not_done:
         _resolve_after_restore(run, frame)
         return
-    frame.stage = Stage.PERFORMING
+    frame.stage, may_repeat = Stage.PERFORMING, _may_repeat(run, frame)
+    write = writes.describe(run, frame) if frame.batching is not None else None
     run.call(
         frame,
         PerformRequest(
@@ -134,13 +177,16 @@ def perform(run: Run, frame: Effects) -> None:
             page_key(frame.key, frame.pages.count) if frame.pages else frame.key,
             request_deadlines.timeout_ms(run, frame),
             frame.tries,
-            _may_repeat(run, frame),
+            may_repeat and frame.node.effect is Effect.IDEMPOTENT,
+            write,
+            writes.single_key_scope(run, frame, may_repeat=may_repeat),
+            operation_progress.unbatched_values(run, frame),
         ),
     )
 
 
 def _may_repeat(run: Run, frame: Effects) -> bool:
-    """Return True if this idempotent request may have been sent before.
+    """Return True if this request may have been sent before.
 
     Requests that a lost owner sent after its last checkpoint are unknown. That owner ran concurrent
     work in its own order, so every later request may be a repeat. The same holds for a retried
@@ -148,8 +194,7 @@ def _may_repeat(run: Run, frame: Effects) -> bool:
     """
     facts = run.facts
     is_new_try = facts.origin != (facts.part_of or facts.execution)
-    may_be_done = frame.may_be_done or run.may_repeat or is_new_try or bool(facts.assume)
-    return may_be_done and frame.node.effect is Effect.IDEMPOTENT
+    return frame.may_be_done or run.may_repeat or is_new_try or bool(facts.assume)
 
 
 def _resolve_after_restore(run: Run, frame: Effects) -> None:
@@ -176,6 +221,13 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     frame.detail = event.reply.detail
     run.quoted.update(event.quoted)
     operation_progress.count_result(run, frame)
+    if frame.batching is not None and frame.batching.span:
+        _on_batch_written(run, frame, frame.batching, event.duration_us)
+        return
+    if event.has_earlier:
+        operation_progress.drop_unbatched_values(frame)
+    if frame.batching is not None and run.load is not None:
+        run.load.written += 1
     if event.reply.failed_records and not frame.sequence.dropped:
         document = frame.sequence.documents[frame.next]
         step_outcomes.dead_letter_records(run, frame.sequence, document, event.reply.failed_records)
@@ -188,6 +240,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         send(run, frame)
         return
     values = operation_progress.with_earlier_pages(frame, event.reply.values)
+    progress.count_read(run, frame, values)
     if frame.node.effect is Effect.ONCE or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
     compensation.register_effect(run, frame, values)
@@ -213,6 +266,19 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     _finish_with_values(run, frame, values)
 
 
+def _on_batch_written(run: Run, frame: Effects, state: Batching, duration_us: int) -> None:
+    if frame.node.effect is Effect.ONCE:
+        run.confirm(frame.key, "sent")
+    written = writes.current(frame)
+    writes.on_written(frame, state, duration_us)
+    operation_progress.finish_document(frame, [] if frame.sequence.dropped else list(written))
+    if run.load is not None:
+        run.load.written += count_documents(written)
+        inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
+        progress.record_step(run, frame.node, inputs, frame.next, started_at_ms, done=state.removed)
+    proceed(run, frame)
+
+
 def _finish_with_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> None:
     """Finish the current document with the reply's values; None means the reply is unknown."""
     document = frame.sequence.documents[frame.next]
@@ -231,7 +297,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     """Handle a failed request: retry it, fail the document, or mark the effect as in doubt."""
     frame.duration_us += event.duration_us
     failure = retries.reclassify_unsent(event.failure, sent=event.sent).at(frame.node.path)
-    frame.failed = failure
+    earlier, frame.failed = frame.failed, failure
     is_once = frame.node.effect is Effect.ONCE
     if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
         _mark_in_doubt(run, frame, is_fresh=True)
@@ -239,8 +305,19 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     if is_once:
         run.confirm(frame.key, "failed_definitely")
     frame.may_be_done |= failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
-    in_doubt.count_failed_try(frame)
-    delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
+    state = frame.batching if writes.current(frame) else None
+    # The documents may be divided differently from now on.
+    run.may_repeat |= state is not None and frame.may_be_done
+    delay_ms = None
+    if state is None or writes.should_retry(failure):
+        in_doubt.count_failed_try(frame)
+        delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
+    if state is not None and delay_ms is None:
+        writes.on_failed(frame, state, failure)
+        frame.stage, frame.key, frame.request, frame.failed = Stage.IDLE, NO_KEY, None, earlier
+        frame.delays, frame.is_known_not_done = 0, False
+        proceed(run, frame)
+        return
     if delay_ms is None or in_doubt.is_past_deadline(run, frame, again_ms=run.now_ms + delay_ms):
         operation_progress.count_result(run, frame)
         if not is_once and operation_progress.is_reply_retained(frame):
@@ -323,6 +400,9 @@ def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
     verdict = in_doubt.recorded_outcome(intent)
     if verdict is EffectOutcome.UNKNOWN and in_doubt.start_verify(run, frame):
         return
+    if verdict is EffectOutcome.GIVEN_UP and is_batch(_current(frame)):
+        writes.expand_current(run, frame)  # Each document becomes a dead letter.
+        return
     run.open.pop(frame.key, None)
     _act_on(run, frame, verdict, "an earlier attempt started the effect and its outcome is unknown")
 
@@ -342,20 +422,20 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
             if not frame.sequence.dropped:
                 send(run, frame)
         case EffectOutcome.GIVEN_UP:
-            _abandon(run, frame)
+            _abandon(run, frame, [_current(frame)])
         case EffectOutcome.UNKNOWN:
             frame.failed = Failure(ErrorClass.TRANSIENT_UNKNOWN, "in_doubt", why, frame.node.path)
             _mark_in_doubt(run, frame, is_fresh=False)
 
 
-def _abandon(run: Run, frame: Effects) -> None:
-    """Dead-letter a document whose effect an operator abandoned, regardless of `on_error`."""
-    document = frame.sequence.documents[frame.next]
+def _abandon(run: Run, frame: Effects, documents: list[Document]) -> None:
+    """Dead-letter the documents whose effect an operator abandoned, regardless of `on_error`."""
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
-    letter = dead_letter_parents.attach(run, frame.sequence, document)
-    run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
-    step_outcomes.mark_lost(frame.sequence, document)
+    for document in documents:
+        letter = dead_letter_parents.attach(run, frame.sequence, document)
+        run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
+        step_outcomes.mark_lost(frame.sequence, document)
     operation_progress.finish_document(frame, [])
     proceed(run, frame)
 
@@ -377,7 +457,7 @@ def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
 
 def _prepare(run: Run, frame: Effects) -> None:
     sequence, node = frame.sequence, frame.node
-    limit = run.limits.effects_per_checkpoint_max
+    limit = run.limits.effects_per_checkpoint_max if frame.batching is None else 1
     documents = sequence.documents.items[frame.next : frame.next + limit]
     chosen = []
     for document in documents:
@@ -386,8 +466,10 @@ def _prepare(run: Run, frame: Effects) -> None:
         frame.batch.append(Prepared(document, request))
         if request is _UNPREPARED:
             chosen.append(document)
-    progress = run.progress
-    frame.needs = progress.effects if node.effect is Effect.PURE else progress.results
+    if frame.batching is None:
+        frame.needs = run.progress.effects if node.effect is Effect.PURE else run.progress.results
+    else:
+        frame.needs = writes.needs(run, frame.batching)
     if chosen:
         frame.stage = Stage.PREPARING
         contexts_of = step_contexts.for_documents(run, sequence, node, chosen)

@@ -114,13 +114,14 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
     """Leave the current document in doubt; return True if it was moved to a detached branch.
 
     The document stays in place if no other document remains, if it is in a `try` that may be
-    compensated, if it was split from a document that an enclosing block reuses, or if a list step
-    in an enclosing block needs it. `is_fresh` means that this owner sent the request, so a later
-    owner may run `verify`.
+    compensated, if it was split from a document that an enclosing block reuses, if a list step in
+    an enclosing block needs it, or if it belongs to a long list. `is_fresh` means that this owner
+    sent the request, so a later owner may run `verify`.
     """
     run.open.pop(frame.key, None)
     is_kept = run.is_closing or not frame.sequence.dropped
     is_held = compensation.blocks_detaching(frame) or _is_split_from_reused_input(frame)
+    is_held = is_held or frame.batching is not None
     is_held = is_held or (not frame.sequence.dropped and is_needed_by_list_step(frame.sequence))
     if is_held or (is_kept and _is_only_document(frame)):
         frame.stage, frame.is_fresh = Stage.IN_DOUBT, is_fresh

@@ -6,19 +6,34 @@
 from typing import Any
 
 from molecule.component.contract import Request
+from molecule.definition.process.model import OutputMode
+from molecule.engine.batches import progress, writes
 from molecule.engine.operations import dispatch_results, waits
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.document_lists import DocumentList, in_input_order
-from molecule.engine.state.frames import NO_DOCUMENT, NO_KEY, Effects, Pages, Stage
+from molecule.engine.state.frames import (
+    NO_DOCUMENT,
+    NO_KEY,
+    Effects,
+    Pages,
+    Stage,
+    enclosing_compensation,
+)
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
+from molecule.model.document import Batch, Document, count_documents, is_batch
 from molecule.model.effect import Effect
 
 
 def finish_document(frame: Effects, outputs: list[Document]) -> None:
     """Finish the current document with these outputs, and reset the frame for the next one."""
     frame.outputs.extend(outputs)
-    frame.next += 1
+    state = frame.batching
+    if state is not None and state.span:
+        frame.next, state.span = frame.next + state.span, 0
+    else:
+        frame.next += 1
+        if state is not None:
+            writes.on_single_finished(state)
     if frame.batch:
         frame.batch.popleft()
     frame.stage = Stage.IDLE
@@ -34,8 +49,34 @@ def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Re
     pages.count += 1
     frame.request = pages.next_request = next_request
     frame.tries, frame.may_be_done = 0, False
+    if any(type(value) is Batch for value in values):
+        progress.record_reading(run, frame, count_documents(pages.items))
     # The next request does not wait for this checkpoint.
     run.wants_commit = True
+
+
+def unbatched_values(run: Run, frame: Effects) -> tuple[Any, ...] | None:
+    """Return the values of earlier pages after the last batch, or None if batches are not used."""
+    node = frame.node
+    is_read = node.effect is Effect.PURE and node.output.mode is OutputMode.REPLACE
+    # A child execution passes its output to its parent as ordinary documents.
+    if not (run.facts.batches and is_read) or run.facts.part_of or node.config.in_verify:
+        return None
+    if node.undo or node.spec.inside or enclosing_compensation(frame.sequence):
+        return None
+    items = frame.pages.items.items if frame.pages is not None else []
+    return tuple(item.value for item in items[_after_last_batch(items) :])
+
+
+def drop_unbatched_values(frame: Effects) -> None:
+    """Remove the values that `unbatched_values` returned, because a reply now contains them."""
+    if frame.pages is not None:
+        items = frame.pages.items.items
+        frame.pages.items = DocumentList(items[: _after_last_batch(items)])
+
+
+def _after_last_batch(items: list[Document]) -> int:
+    return next((at for at in range(len(items), 0, -1) if is_batch(items[at - 1])), 0)
 
 
 def with_earlier_pages(frame: Effects, values: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -70,6 +111,9 @@ def complete(run: Run, frame: Effects) -> None:
         waits.resume(run, paused)
         return
     record_in_timeline(run, frame)
+    if frame.batching is not None:
+        run.complete(sequence, writes.joined(frame.outputs))
+        return
     ordered = in_input_order(sequence.documents.items, frame.outputs.items)
     run.complete(
         sequence, frame.outputs if ordered is frame.outputs.items else DocumentList(ordered)
@@ -78,7 +122,7 @@ def complete(run: Run, frame: Effects) -> None:
 
 def record_in_timeline(run: Run, frame: Effects) -> None:
     """Add the step's entry to the timeline."""
-    failure = frame.failed
+    failure, removed = frame.failed, frame.batching.removed if frame.batching else 0
     run.record_in_timeline(
         frame.sequence,
         frame.node,
@@ -87,8 +131,8 @@ def record_in_timeline(run: Run, frame: Effects) -> None:
             frame.node.type,
             frame.started_at_ms,
             frame.duration_us,
-            len(frame.sequence.documents),
-            len(frame.outputs),
+            count_documents(frame.sequence.documents) + removed,
+            count_documents(frame.outputs),
             frame.retries,
             failure.message if failure else "",
             failure.code if failure else "",

@@ -91,6 +91,35 @@ class StepRan:
 
 
 @dataclass(frozen=True, slots=True)
+class FailedRow:
+    """A document of a batch, with its failure."""
+
+    document: Document
+    failure: Failure
+
+
+@dataclass(frozen=True, slots=True)
+class BatchesRan:
+    """`RunBatches` or `ExpandBatches` finished, with its output or a failure of the whole list."""
+
+    call: int
+    at_ms: int
+    duration_us: int
+    outputs: tuple[Document | FailedRow, ...] | Failure
+    notes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RowsRead:
+    """A running `PerformRequest` has read `count` values, which are `share` of all if known."""
+
+    call: int
+    at_ms: int
+    count: int
+    share: float
+
+
+@dataclass(frozen=True, slots=True)
 class PartsRead:
     """`ReadParts` finished, with the records or a failure."""
 
@@ -120,6 +149,8 @@ class RequestPerformed:
     reply: Reply
     quoted: tuple[tuple[str, str], ...] = ()
     """The secrets that the reply's data contains, each with the name of its credential."""
+    has_earlier: bool = False
+    """Whether the reply's values start with the request's `earlier` values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,6 +207,8 @@ class TimerFired:
 Event = (
     Started
     | StepRan
+    | BatchesRan
+    | RowsRead
     | PartsRead
     | RequestsPrepared
     | RequestPerformed

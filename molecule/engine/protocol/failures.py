@@ -7,7 +7,7 @@ guarantees it.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.model.effect import ErrorClass
@@ -44,6 +44,8 @@ class Failure:
     """Further fields of `$error` that describe the target's response (`encode_response`). They stay
     encoded, because readers of a checkpoint would mistake their keys for its own.
     """
+    row: int | None = field(default=None, compare=False)
+    """For a write of several documents, the index of the one that probably caused the error."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", escape_invalid(self.message))
@@ -101,7 +103,11 @@ def from_error(error: StepError) -> Failure:
     after_ms = after if isinstance(after, int) else 0
     fields = error.facts.get("response")
     response = encode_response(fields) if fields and isinstance(fields, dict) else ""
-    return Failure(error.error_class, error.error_code, error.message, step, after_ms, response)
+    row = error.facts.get("row")
+    row = row if isinstance(row, int) else None
+    return Failure(
+        error.error_class, error.error_code, error.message, step, after_ms, response, row
+    )
 
 
 def from_dict(bound: Mapping[str, Any]) -> Failure:

@@ -6,13 +6,14 @@ Invariant: a `once` request is performed only after the `Commit` with its intent
 """
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from molecule.component.contract import Request, StepContext
 from molecule.component.http_answer import Answer
 from molecule.component.streaming_split import Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
-from molecule.model.document import Document, DocumentRef
+from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
 from molecule.model.runtime.execution_states import ExecutionState
@@ -149,6 +150,29 @@ class RunStep:
 
 
 @dataclass(frozen=True, slots=True)
+class RunBatches:
+    """Run a local step on batches and on the documents between them.
+
+    A step with `Spec.by_row` gets one batch, or sibling documents. Any other gets the whole list.
+    `context` belongs to the first document.
+    """
+
+    call: int
+    step: StepNode
+    documents: tuple[Document, ...]
+    context: StepContext
+
+
+@dataclass(frozen=True, slots=True)
+class ExpandBatches:
+    """Return the documents with each batch replaced by those that it stands for."""
+
+    call: int
+    step: StepNode
+    documents: tuple[Document, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class ReadParts:
     """Read the next records of a stored document, starting at `cursor`.
 
@@ -173,6 +197,19 @@ class PrepareRequests:
 
 
 @dataclass(frozen=True, slots=True)
+class BatchWrite:
+    """The documents of a request that writes several, and the context of the first one.
+
+    A generated effect key is `scope`, a slash, the document's id and `key_suffix`.
+    """
+
+    documents: tuple[Document, ...]
+    context: StepContext
+    scope: str
+    key_suffix: str
+
+
+@dataclass(frozen=True, slots=True)
 class PerformRequest:
     """Send a request, with a timeout of `timeout_ms`.
 
@@ -187,6 +224,12 @@ class PerformRequest:
     retry: int
     may_repeat: bool = False
     """Whether the request may have been sent before without its outcome being recorded."""
+    write: BatchWrite | None = None
+    """If set, `request` only describes the write, and the shell prepares the documents."""
+    key_scope: str | None = None
+    """For a single document that a `BatchWrite` may have had, the scope of its effect key."""
+    earlier: tuple[Any, ...] | None = None
+    """Set if the reply may contain batches: the values of earlier pages that are in none yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,6 +294,14 @@ class Finish:
     outputs: tuple[StepOutput, ...] = ()
     caught_errors: int = 0
     quoted: tuple[tuple[str, str], ...] = ()
+    summarized: int = 0
+    """The number of documents in the result, if `documents` is only a summary of it."""
+
+    @property
+    def document_count(self) -> int:
+        """The number of documents in the result."""
+        return self.summarized or count_documents(self.documents)
 
 
-Instruction = RunStep | ReadParts | PrepareRequests | PerformRequest | Commit | StartTimer | Finish
+Call = RunStep | RunBatches | ExpandBatches | ReadParts | PrepareRequests | PerformRequest
+Instruction = Call | Commit | StartTimer | Finish

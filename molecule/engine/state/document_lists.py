@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import chain, pairwise
 from typing import Final
 
-from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.document import Document, DocumentRef, Stored, is_batch
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import Digest, DocumentId
 
@@ -139,6 +139,11 @@ class DocumentList:
 
     def __getitem__(self, index: int) -> Document:
         return self.items[index]
+
+    @property
+    def has_batches(self) -> bool:
+        """Whether any document stands for several."""
+        return any(map(is_batch, self.items))
 
     def append(self, document: Document) -> None:
         """Append one document."""

@@ -3,7 +3,8 @@
 A `Sequence` walks a list of steps and holds at most one frame for its current step:
 
 * `Local`: a pure step is running.
-* `Effects`: an operation sends requests, one document at a time.
+* `Batched`: a pure step is running on a long list.
+* `Effects`: an operation sends requests, one at a time.
 * `Paused`: documents wait for a time or a signal.
 * A block: `Paths`, `Foreach`, `Try`, `Repeat` or `Branches`.
 
@@ -21,6 +22,7 @@ from molecule.component.child_execution import PART
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.batch_frame import Batched, Batching
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.document_lists import DocumentList, Parents
 from molecule.engine.state.pending_document import Pending
@@ -168,6 +170,8 @@ class Effects:
     """The failure of the `verify` steps, held while some of their work is still in flight."""
     started: dict[DocumentId, str] = field(default_factory=dict)
     """The dispatched execution of each document, awaited once all documents are handled."""
+    batching: Batching | None = None
+    """Set if a request may write several documents."""
 
 
 @dataclass(slots=True, eq=False)
@@ -364,7 +368,7 @@ class Compensation:
 Scope = Paths | Foreach | Try | Repeat | Branches | Streamed
 """A block with a `scope` number, which its copies on detached branches share."""
 Block = Scope | Effects | Compensation
-Inner = Local | Effects | Paused | Compensation | Scope
+Inner = Local | Batched | Effects | Paused | Compensation | Scope
 
 
 def children(inner: Inner) -> Iterator[Sequence]:
@@ -378,7 +382,7 @@ def children(inner: Inner) -> Iterator[Sequence]:
         case Effects():
             if inner.verify is not None:
                 yield inner.verify
-        case Local() | Paused():
+        case Local() | Batched() | Paused():
             pass
 
 

@@ -19,17 +19,15 @@ from molecule.engine.protocol.events import OpenIntent, StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Awaited,
+    Call,
     Confirmed,
     FailedDocument,
     Instruction,
-    PerformRequest,
-    PrepareRequests,
-    ReadParts,
-    RunStep,
     StartTimer,
     StepNote,
     StepOutput,
 )
+from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.child_execution_steps import child_steps
 from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
 from molecule.engine.state.failure_share import FailureShare
@@ -49,8 +47,9 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.stream_frame import Streamed
 from molecule.engine.state.written_files import WrittenFiles
-from molecule.model.document import Document
+from molecule.model.document import Document, count_documents
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
+from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
 from molecule.model.runtime import document_samples
@@ -78,6 +77,8 @@ class ExecutionFacts:
     """Whether `foreach` iterations may run as child executions instead of locally."""
     assume: str = ""
     """How to treat `once` effects that may have happened before a restore: `done` or `verify`."""
+    batches: bool = False
+    """Whether the shell and all nodes support long lists and writes of several documents."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +147,8 @@ class Run:
     may_repeat = False
     """Whether an earlier owner may have sent requests after its last checkpoint."""
     observer: StepObserver | None = None
+    load: LoadProgress | None = None
+    """The progress of long lists, once there has been one."""
 
     def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
         self.process = process
@@ -162,7 +165,7 @@ class Run:
         self.instructions: list[Instruction] = []
         self.ready: deque[Sequence] = deque()
         self.raised: deque[tuple[Sequence, Failure]] = deque()
-        self.calls: dict[int, Local | Effects | Streamed] = {}
+        self.calls: dict[int, Local | Batched | Effects | Streamed] = {}
         self.timers: dict[int, Effects | Paused] = {}
         self.paused: dict[Effects | Paused, int] = {}
         """The frames waiting for a time, a signal or the leader, with their due time or 0
@@ -271,8 +274,8 @@ class Run:
 
     def call(
         self,
-        frame: Local | Effects | Streamed,
-        instruction: RunStep | ReadParts | PrepareRequests | PerformRequest,
+        frame: Local | Batched | Effects | Streamed,
+        instruction: Call,
     ) -> None:
         """Emit an instruction whose result event is delivered to `frame`."""
         self.calls[instruction.call] = frame
@@ -316,7 +319,7 @@ class Run:
         if self.observer is not None:
             self.observer.step_completed(sequence.steps[sequence.index], documents)
         if self.failure_share is not None and not self._is_counted_elsewhere(sequence):
-            self.count_output(sequence.steps[sequence.index], len(documents))
+            self.count_output(sequence.steps[sequence.index], count_documents(documents))
         if self._sampled is not None:
             self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
         sequence.documents = documents
@@ -346,7 +349,7 @@ class Run:
         earlier = self.unsent.outputs.get(step) or StepOutput(step)
         added = documents.items[: document_samples.DOCUMENTS_MAX - len(earlier.documents)]
         self.unsent.outputs[step] = StepOutput(
-            step, (*earlier.documents, *added), earlier.total + len(documents)
+            step, (*earlier.documents, *added), earlier.total + count_documents(documents)
         )
 
     def complete_in_order(self, sequence: Sequence, documents: DocumentList) -> None:
@@ -374,14 +377,14 @@ class Run:
         sent request must be determined. Child executions are still awaited, and compensation
         continues.
         """
-        frames: set[Effects | Local | Paused] = set()
+        frames: set[Effects | Local | Batched | Paused] = set()
         waiting = list(sequences)
         while waiting:
             sequence = waiting.pop()
             sequence.dropped = True
             if isinstance(sequence.inner, Paused) and sequence.inner.is_part:
                 continue
-            if isinstance(sequence.inner, Effects | Local | Paused):
+            if isinstance(sequence.inner, Effects | Local | Batched | Paused):
                 frames.add(sequence.inner)
             elif sequence.inner is not None and not isinstance(sequence.inner, Compensation):
                 waiting.extend(children(sequence.inner))

@@ -2,7 +2,8 @@
 
 The encoding is a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
 cannot represent are tagged: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
-{"name", "parts"}}`. A mapping whose only key looks like a tag is wrapped in `{"$map": …}`.
+{"name", "parts"}}`, with `batch` in place of `name` for a batch. A mapping whose only key looks
+like a tag is wrapped in `{"$map": …}`.
 
 Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
 the exception: they preserve field order, which can be the column order of a file.
@@ -15,12 +16,13 @@ from typing import Any
 
 import orjson
 
-from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, DocumentId
 
 _TAGS = ("$bytes", "$map")
+_BATCH_FIELDS = ("count", "row_bytes", "start", "parent", "first")
 _ENCODED_TAGS = (b'"$bytes"', b'"$map"', b"\\u00")
 
 
@@ -104,6 +106,9 @@ def _add_tags(value: Any) -> Any:
         return {"$bytes": base64.b64encode(value).decode()}
     if isinstance(value, Stored):
         parts = [[part.digest, part.size_bytes] for part in value.parts]
+        if isinstance(value, Batch):
+            fields = {name: getattr(value, name) for name in _BATCH_FIELDS}
+            return {"$bytes": {"batch": fields, "parts": parts}}
         return {"$bytes": {"name": value.name, "parts": parts}}
     if isinstance(value, dict):
         inner = {key: _add_tags(item) for key, item in value.items()}
@@ -122,6 +127,8 @@ def _remove_tags(value: Any) -> Any:
         ((key, inner),) = value.items()
         if key == "$bytes" and isinstance(inner, dict):
             parts = (DocumentRef(Digest(digest), size) for digest, size in inner["parts"])
+            if "batch" in inner:
+                return Batch(next(parts), **inner["batch"])
             return Stored(inner["name"], parts)
         if key == "$bytes":
             return base64.b64decode(inner, validate=True)

@@ -132,15 +132,23 @@ class SecretMatcher:
         """Return False if `quotes` would certainly find nothing. This is much faster."""
         if not self._replacements:
             return False
-        if (anchors := self._anchors) is None:
-            runs = (_ALPHANUMERIC.findall(form) for form in list(self._replacements))
-            anchors = frozenset(max(run, key=len, default="")[:_SHORTEST_WORD_PART] for run in runs)
-            self._anchors = anchors = anchors | {"Basic "} if self._words else anchors
         try:
             text = repr(value)
         except (RecursionError, ValueError):
             return True
-        return any(anchor in text for anchor in anchors)
+        return any(anchor in text for anchor in self._find_anchors())
+
+    def may_be_in(self, content: bytes) -> bool:
+        """Like `may_occur_in`, for a value without bytes that is encoded as JSON."""
+        anchors = self._find_anchors() if self._replacements else ()
+        return any(anchor.encode() in content for anchor in anchors)
+
+    def _find_anchors(self) -> frozenset[str]:
+        if (anchors := self._anchors) is None:
+            runs = (_ALPHANUMERIC.findall(form) for form in list(self._replacements))
+            anchors = frozenset(max(run, key=len, default="")[:_SHORTEST_WORD_PART] for run in runs)
+            self._anchors = anchors = anchors | {"Basic "} if self._words else anchors
+        return anchors
 
     def quotes(self, value: Any) -> dict[str, str]:
         """Return each secret in a document value, as it is written there, with its name."""

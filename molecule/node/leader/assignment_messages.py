@@ -22,6 +22,7 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _RESULT: Final = "result"
+_BATCH_RULES: Final = 8
 
 PayloadName = tuple[str, str]
 """The key of a stored payload: the execution ID and the kind of payload, such as `input`."""
@@ -79,6 +80,7 @@ def run_message(
         credentials_version=state.credentials_version,
         trace=execution.trace,
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
+        batches=state.rules_version >= _BATCH_RULES,
     )
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:

@@ -16,7 +16,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
 from molecule.model import operations
-from molecule.model.encoding import quoted_secrets
+from molecule.model.encoding import long_results, quoted_secrets
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
@@ -173,6 +173,21 @@ class CompletionWaiter:
             result.result = b"[]" if row is None else await self._payloads.read_row(row)
             if view.get("part_of"):
                 result.result = quoted_secrets.redact_part(result.result)
+            elif row is not None:
+                await self._expand_batches(result, bytes_max=bytes_max)
+
+    async def _expand_batches(self, result: d.SubmitResult, *, bytes_max: int) -> None:
+        stored = result.result
+        content = await long_results.expand(
+            stored,
+            lambda part: self._payloads.get(part.digest),
+            asyncio.to_thread,
+            bytes_max=self._limits.document_bytes_max,
+        )
+        if len(content) > bytes_max:
+            omit_documents(result)
+        elif content is not stored:
+            result.result = content
 
 
 async def _wait_for_all(

@@ -39,6 +39,7 @@ from molecule.steps.data.text_encoding import CHARSETS, decode_text, encode_text
             "`data`: a byte is invalid in the `read` charset, or the `write` charset lacks a "
             "character."
         ),
+        by_row=True,
         example=Example(
             config="{type: data.charset, write: iso-8859-1}",
             given=("Gr\u00fc\u00dfe",),

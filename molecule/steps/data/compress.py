@@ -31,6 +31,7 @@ _ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
         },
         errors="`data`: the input is not a string or bytes, or the zip file name is invalid.",
         slow=True,
+        by_row=True,
         example=Example(
             config="{type: data.compress, as: bz2}",
             given=("abc",),

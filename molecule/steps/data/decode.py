@@ -92,6 +92,7 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
         },
         errors="`data`: the input is not valid in the `as` encoding or in `charset`.",
         slow=True,
+        by_row=True,
         example=Example(
             config="{type: data.decode, as: base64, charset: utf-8}",
             given=("R3LDvMOfZQ==",),

@@ -72,6 +72,7 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
             "`limit`: the decompressed data exceeds `bytes_max`."
         ),
         slow=True,
+        by_row=True,
         example=Example(
             config="{type: data.decompress, as: zlib, charset: utf-8}",
             given=(bytes.fromhex("789c4b4cc404004fa60795"),),

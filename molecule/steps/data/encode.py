@@ -46,6 +46,7 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
             "`xml`, or contains a character that XML forbids."
         ),
         slow=True,
+        by_row=True,
         example=Example(
             config="{type: data.encode, as: base64, from: photo, output: {into: photo}}",
             given=({"photo": "abc"},),

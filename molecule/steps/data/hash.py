@@ -30,6 +30,7 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
             "from": FROM,
         },
         errors="`data`: the input is not a string or bytes.",
+        by_row=True,
         example=Example(
             config="{type: data.hash, from: text, output: {into: sum}}",
             given=({"text": "abc"},),

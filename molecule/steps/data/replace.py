@@ -47,6 +47,7 @@ _IN_CLASS: Final = "/([{})"
             "expressions is exceeded."
         ),
         slow=True,
+        by_row=True,
         example=Example(
             config="{type: data.replace, pattern: '([0-9]+)/([0-9]+)', with: $2-$1}",
             given=("03/2026",),

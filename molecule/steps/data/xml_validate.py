@@ -35,6 +35,7 @@ _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary(
             "schema. `$error.violations` lists the first 20 problems as `{line, path, message}`."
         ),
         slow=True,
+        by_row=True,
         example=Example(
             config="""
                 type: xml.validate

@@ -83,6 +83,7 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
             "`max` parts. For content stored in the cluster, such as a file read with "
             "`large`, a bad record fails on its own and `max` does not apply."
         ),
+        by_row=True,
         example=Example(
             config="{type: split, path: lines}",
             given=({"order": 7, "lines": [{"article": "A"}, {"article": "B"}]},),

@@ -37,6 +37,7 @@ _CODE = "assert"
             "`data` (`assert`): a condition is false. The message shows the first offending "
             "documents."
         ),
+        by_row=True,
         example=Example(
             config="{type: assert, that: amount > 0, together: $sum($.amount) = 3}",
             given=({"amount": 1}, {"amount": 2}),

@@ -2,11 +2,13 @@
 
 from collections.abc import Sequence
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
+from molecule.model.encoding.rows import Rows
 
 
 @step(
@@ -20,6 +22,7 @@ from molecule.model.document import Document
         },
         per="list",
         keeps=True,
+        by_row=True,
         example=Example(
             config="{type: filter, if: qty > 0}",
             given=({"qty": 2}, {"qty": 0}),
@@ -42,3 +45,10 @@ class Filter:
             for index, document in enumerate(documents)
             if self._condition.is_true(document, context.names_of(index))
         ]
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
+        """Filter a batch by column."""
+        holds = self._condition.condition_over(rows, rows.properties, context.names)
+        if holds.errors:
+            raise holds.errors[min(holds.errors)]
+        return RowsOutcome(rows.where(holds.values))

@@ -26,6 +26,7 @@ from molecule.model.errors import invariant
                 default="fail",
             ),
         },
+        by_row=True,
         example=Example(
             config="{type: lookup, table: airlines, by: carrier, set: {airline: name}}",
             given=({"carrier": "UA"},),

@@ -1,11 +1,14 @@
 """The `map` step: transform each document with expressions."""
 
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import map_rows
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
+from molecule.model.encoding.rows import Rows
 
 
 @step(
@@ -21,6 +24,7 @@ from molecule.model.document import Document
             ),
             "merge": Field.boolean("Keep the existing fields that `to` does not set."),
         },
+        by_row=True,
         example=Example(
             config="""
                 type: map
@@ -51,6 +55,17 @@ class Map:
         if self._merge:
             value = _merge_fields(document.fields, value)
         return Emit(None, document.with_value(value))
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
+        """Map a batch by column, if `to` names the fields."""
+        if self._fields is None or (self._merge and rows.columns is None):
+            return None
+        outcome = map_rows(self._fields, rows, context.names)
+        if not self._merge:
+            return outcome
+        if outcome.errors or outcome.rows.columns is None:
+            return None
+        return RowsOutcome(rows.with_columns({**(rows.columns or {}), **outcome.rows.columns}))
 
 
 def _merge_fields(old: dict[str, object] | None, new: object) -> dict[str, object]:

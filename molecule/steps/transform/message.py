@@ -23,6 +23,7 @@ from molecule.model.document import Document
                 required=False,
             ),
         },
+        by_row=True,
         example=Example(
             config="""
                 type: message

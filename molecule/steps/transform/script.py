@@ -34,6 +34,7 @@ _NULL: Final = "null"
             "code exceeded its time, memory or recursion depth limit. "
             "`transient.definite` (`sandbox_lost`): the sandbox process exited."
         ),
+        by_row=True,
         example=Example(
             config="""
                 type: script

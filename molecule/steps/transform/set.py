@@ -21,6 +21,7 @@ from molecule.model.errors import InvalidConfig
                 "the property."
             )
         },
+        by_row=True,
         example=Example(
             config='{type: set, set: {region: "$substring(code, 0, 2)"}}',
             given=({"code": "EU-7"},),

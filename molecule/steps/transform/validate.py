@@ -37,6 +37,7 @@ INVALID = "invalid"
         paths=(REJECTED,),
         closed_paths=(REJECTED,),
         errors="`data` (`invalid`): a document is invalid and there is no `rejected` path.",
+        by_row=True,
         example=Example(
             config="""
                 type: validate

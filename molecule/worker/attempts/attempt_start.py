@@ -35,6 +35,7 @@ def execution_facts(order: w.RunExecution, *, settle_ms: int) -> ExecutionFacts:
         part_step=order.begins_at,
         spreads=parent is None,
         assume=order.assume,
+        batches=order.batches,
     )
 
 

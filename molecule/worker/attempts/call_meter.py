@@ -7,6 +7,7 @@ from molecule.component.contract import Request
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection
 from molecule.model.document import Stored
+from molecule.model.encoding.rows import Rows
 from molecule.model.runtime.sent_to import SentTo
 from molecule.worker.node_client.sent_totals import SentTotals
 
@@ -21,7 +22,14 @@ class CallMeter:
     host once it has passed `before_send`.
     """
 
-    def __init__(self, totals: SentTotals, connection: Connection | None, request: Request) -> None:
+    def __init__(
+        self,
+        totals: SentTotals,
+        connection: Connection | None,
+        request: Request,
+        rows: Rows | None = None,
+    ) -> None:
+        self._rows = rows
         self._totals = totals
         self._connection = connection
         self._request = request
@@ -35,7 +43,9 @@ class CallMeter:
             if not receivers or receivers[0].kind == "file":
                 return
             host, port = receivers[0].label, receivers[0].port
-        if size_bytes is None:
+        if size_bytes is None and self._rows is not None:
+            size_bytes = self._rows.content_bytes
+        elif size_bytes is None:
             size_bytes = _size_bytes(self._content())
         self._totals.add([SentTo(host, port, 1, size_bytes)])
 

@@ -9,12 +9,20 @@ waits no longer than that.
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from typing import Final, Protocol
+from dataclasses import replace
+from typing import Any, Final, Protocol
 
+from molecule.component.batches.contract import SHORT_LIST_MAX, RowKeys
 from molecule.component.contract import CallContext, Reply
 from molecule.engine.operations import retries
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
+from molecule.engine.protocol.events import (
+    Event,
+    RequestDelayed,
+    RequestFailed,
+    RequestPerformed,
+    RowsRead,
+)
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PlannedIntent
 from molecule.model.effect import Effect, ErrorClass
@@ -35,6 +43,9 @@ from molecule.worker.attempts.connection_gates import (
     SendGuard,
 )
 from molecule.worker.attempts.internal_clients import InternalClients
+from molecule.worker.batches.list_reading import ListReading
+from molecule.worker.batches.long_lists import LongLists
+from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.monitoring.running_steps import RunningSteps
 from molecule.worker.node_client.sent_totals import SentTotals
@@ -59,6 +70,7 @@ class RequestSender:
     """Sends the requests of one attempt.
 
     The `check` callback raises if the lease has expired or the fencing token is no longer valid.
+    `report` delivers an event before the request has ended.
     """
 
     def __init__(
@@ -72,7 +84,11 @@ class RequestSender:
         sent: SentTotals,
         check: Callable[[], None],
         now_ms: Callable[[], int],
+        long_lists: LongLists,
+        report: Callable[[Event], None],
     ) -> None:
+        self._long_lists = long_lists
+        self._report = report
         self._gates = gates
         self._slots = slots
         self._internal_clients = internal_clients
@@ -155,7 +171,9 @@ class RequestSender:
         began = time.perf_counter_ns()
         guard = SendGuard(self._check, permit, intent_until_us=self._intent_until_us(item))
         result: Reply | Failure
+        reading = self._start_reading(item, opened)
         try:
+            write = await self._long_lists.prepare(item, item.write) if item.write else None
             client = self._internal_clients.client(item.step) or await opened.client_of(item.step)
         except StepError as error:
             result = failures.from_error(error).at(item.step.path)
@@ -174,7 +192,7 @@ class RequestSender:
             keep = self._internal_clients.new_uploader().upload
             trace = self._metrics.trace.headers(item.effect_key, item.retry)
             connection = opened.process.connections.get(item.step.connection or "")
-            meter = CallMeter(self._sent, connection, item.request)
+            meter = CallMeter(self._sent, connection, item.request, write.rows if write else None)
             call = CallContext(
                 item.effect_key,
                 timeout_s,
@@ -187,9 +205,13 @@ class RequestSender:
                 fetch=self._internal_clients.fetch_chunk,
                 report_sent=meter.report,
                 is_once=item.step.effect is Effect.ONCE,
+                takes_long_lists=item.earlier is not None,
+                list_builder=reading.builder if reading else None,
+                rolling_timeouts=reading.timeouts if reading else None,
+                row_keys=write.keys if write else _single_key(item),
             )
             try:
-                result = await component_calls.perform(item, client, call)
+                result = await _perform(item, client, call, write)
             except PermitExpired:
                 self._running_steps.end(item.call)
                 raise
@@ -198,6 +220,8 @@ class RequestSender:
                 return RequestDelayed(item.call, self._now_ms())
             finally:
                 meter.finish(may_have_sent=guard.sent)
+                if reading is not None:
+                    reading.builder.close()
         spent_us = (time.perf_counter_ns() - began) // 1_000
         self._running_steps.end(item.call)
         if isinstance(result, Failure):
@@ -208,4 +232,42 @@ class RequestSender:
             result = opened.redact_failure(item.step, result)
             return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
         result, quoted = await opened.inspect_reply(item.step, result)
-        return RequestPerformed(item.call, self._now_ms(), spent_us, result, tuple(quoted.items()))
+        quotes = tuple((quoted | reading.quoted if reading else quoted).items())
+        batched = None
+        if item.earlier is not None and len(item.earlier) + len(result.values) > SHORT_LIST_MAX:
+            batched = await self._long_lists.in_batches(result, item.earlier)
+        return RequestPerformed(
+            item.call, self._now_ms(), spent_us, batched or result, quotes, batched is not None
+        )
+
+    def _start_reading(self, item: PerformRequest, opened: OpenedProcess) -> ListReading | None:
+        if not reads_batches(item):
+            return None
+
+        def report(count: int, share: float) -> None:
+            self._report(RowsRead(item.call, self._now_ms(), count, share))
+
+        store, redactors = self._long_lists.store, opened.redactors_of(item.step)
+        return ListReading(store, redactors, report, is_rolling=not item.step.timeout_ms)
+
+
+def reads_batches(item: PerformRequest) -> bool:
+    """Return whether the request's operation gets a list builder, and may report progress."""
+    return item.earlier is not None and getattr(item.step.component, "reads_batches", False)
+
+
+def _single_key(item: PerformRequest) -> RowKeys | None:
+    return None if item.key_scope is None else RowKeys(item.key_scope, (item.effect_key,))
+
+
+async def _perform(
+    item: PerformRequest, client: Any, call: CallContext, write: PreparedWrite | None
+) -> Reply | Failure:
+    if write is None:
+        return await component_calls.perform(item, client, call)
+    if not write.rows:
+        return Reply()
+    result = await component_calls.perform(item, client, call, write.rows)
+    if isinstance(result, Failure) and not write.is_complete:
+        return replace(result, row=None)
+    return result

@@ -12,13 +12,14 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import Any, Final, assert_never
+from typing import Any, Final, TypeVar, assert_never
 
 import structlog
 
 from molecule.config import Limits
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.events import (
+    BatchesRan,
     Committed,
     Event,
     PartsRead,
@@ -29,11 +30,13 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Commit,
+    ExpandBatches,
     Finish,
     Instruction,
     PerformRequest,
     PrepareRequests,
     ReadParts,
+    RunBatches,
     RunStep,
     StartTimer,
 )
@@ -46,7 +49,9 @@ from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
 from molecule.worker.attempts.connection_gates import GateClient
 from molecule.worker.attempts.internal_clients import InternalClients
-from molecule.worker.attempts.request_sender import RequestSender
+from molecule.worker.attempts.request_sender import RequestSender, reads_batches
+from molecule.worker.batches.long_lists import LongLists
+from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.monitoring.metrics import AttemptMetrics, WorkerMetrics
 from molecule.worker.monitoring.running_steps import ReportStep, RunningSteps
 from molecule.worker.node_client.assignment_client import (
@@ -65,6 +70,7 @@ from molecule.worker.security import quoted_secrets
 
 _log = structlog.get_logger()
 
+_Report = TypeVar("_Report", Commit, Finish)
 _READING: Final = -1
 _TURN_S: Final = 0.005
 """After this much local work, the attempt yields to other executions, requests and lease
@@ -101,6 +107,7 @@ class Services:
     metrics: WorkerMetrics = field(default_factory=WorkerMetrics)
     overrides: dict[str, bool] = field(default_factory=dict)
     """The connections with an operator override, by ENVIRONMENT/NAME; True if calls are paused."""
+    spill: Spill = field(default_factory=Spill)
 
 
 @dataclass(slots=True)
@@ -136,6 +143,12 @@ class ExecutionRunner:
             self._assignment, order, services.caches, pin_ms=limits.document_pin_ms
         )
         self._record_reader = RecordReader(self._assignment.fetch)
+        self._long_lists = LongLists(
+            self._assignment,
+            services.spill,
+            pin_ms=limits.document_pin_ms,
+            result_bytes_max=limits.document_bytes_max,
+        )
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
         """Events from background work; None only wakes the consumer."""
         self._pending: deque[Event] = deque()
@@ -162,6 +175,8 @@ class ExecutionRunner:
             sent=self._assignment.sent,
             check=self._fence.check,
             now_ms=self._now_ms,
+            long_lists=self._long_lists,
+            report=self._events.put_nowait,
         )
 
     @property
@@ -212,6 +227,7 @@ class ExecutionRunner:
             for timer in self._timers.values():
                 timer.cancel()
             self._record_reader.close()
+            self._long_lists.close()
 
     async def _attempt(self) -> None:
         order = self._order
@@ -289,15 +305,24 @@ class ExecutionRunner:
             await self._finish(final)
         else:
             if final is not None:
+                final = await self._prepare_report(final, self._long_lists.pending(final))
                 final = await quoted_secrets.redact_report(final)
                 self._metrics.record_steps(final)
             await self._assignment.hand_back(final, reason=self._hand_back_reason)
 
     async def _finish(self, item: Finish) -> None:
         is_part = part_ids.parent_of(self._order.execution) is not None
+        item = await self._prepare_report(item, self._long_lists.pending(item))
+        item = await self._long_lists.with_result(item)
         item = await quoted_secrets.redact_report(item, is_part=is_part)
         self._metrics.record_finish(item)
         await self._assignment.finish(item)
+
+    async def _prepare_report(self, item: _Report, batches: list[SpilledBytes]) -> _Report:
+        """Upload the batches that a report's checkpoint refers to, and complete its samples."""
+        if batches:
+            await self._long_lists.store.upload(batches)
+        return await self._long_lists.with_samples(item) if item.outputs else item
 
     async def _execute(
         self,
@@ -315,10 +340,13 @@ class ExecutionRunner:
                 return await self._prepare(instruction)
             case ReadParts():
                 work = self._read_parts(instruction)
+            case RunBatches() | ExpandBatches():
+                work = self._run_batches(instruction)
             case PerformRequest():
                 work = self._sender.perform(instruction, opened)
+                is_alone = is_alone and not reads_batches(instruction)
             case Commit():
-                work = self._commit(instruction)
+                work = self._commit(instruction, self._long_lists.pending(instruction))
             case StartTimer():
                 self._start_timer(instruction)
                 return None
@@ -351,6 +379,16 @@ class ExecutionRunner:
         lines, answers = component_calls.logged_lines(item), component_calls.http_answers(item)
         return StepRan(item.call, self._now_ms(), spent_us, outcomes, lines, answers)
 
+    async def _run_batches(self, item: RunBatches | ExpandBatches) -> Event:
+        async with self.running_steps.turn():
+            await self.running_steps.begin(item.call, item.step.path)
+            began = time.perf_counter_ns()
+            outputs = await self._long_lists.run(item)
+            spent_us = (time.perf_counter_ns() - began) // 1_000
+            self.running_steps.end(item.call)
+        lines = tuple(item.context.lines) if isinstance(item, RunBatches) else ()
+        return BatchesRan(item.call, self._now_ms(), spent_us, outputs, lines)
+
     async def _read_parts(self, item: ReadParts) -> Event:
         async with self.running_steps.turn():
             await self.running_steps.begin(item.call, item.step.path)
@@ -371,12 +409,12 @@ class ExecutionRunner:
             self.running_steps.end(item.call)
         return RequestsPrepared(item.call, self._now_ms(), spent_us, requests)
 
-    async def _commit(self, item: Commit) -> Event:
+    async def _commit(self, item: Commit, batches: list[SpilledBytes]) -> Event:
         if self._hand_back_mode is not HandBackMode.NOT:
             # This attempt will not send these requests, so their intents are omitted.
             self._sender.withdraw_intents(item.intents)
             item = replace(item, intents=())
-        item = await quoted_secrets.redact_report(item)
+        item = await quoted_secrets.redact_report(await self._prepare_report(item, batches))
         self._metrics.record_steps(item)
         receipt = await self._assignment.commit(item)
         self._sender.register_intents(item.intents, sent_us=receipt.sent_us)

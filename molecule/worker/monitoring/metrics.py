@@ -214,7 +214,7 @@ class AttemptMetrics:
         if finish.state is ExecutionState.COMPLETED and finish.documents:
             labels = (self._order.process, "completed")
             self._metrics.tally.count(
-                worker_metric_definitions.DOCUMENTS, *labels, by=len(finish.documents)
+                worker_metric_definitions.DOCUMENTS, *labels, by=finish.document_count
             )
         self._metrics.report(is_last=self._order.alone)
 

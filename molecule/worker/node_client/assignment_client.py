@@ -29,8 +29,9 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import payload
+from molecule.model.encoding import long_results, payload
 from molecule.model.errors import Conflict, LimitExceeded
+from molecule.model.naming import part_ids
 from molecule.model.naming.ids import SignalId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
@@ -134,27 +135,32 @@ class AssignmentClient:
             until_released=_until_released(item),
             gate=item.gate,
             answer=http_answer(item.answer),
-            documents=len(item.documents),
+            documents=item.document_count,
             samples=await self._samples(item.outputs),
         )
         if item.documents:
-            content = payload.encode_documents(item.documents)
-            stored = (one.value.parts for one in item.documents if isinstance(one.value, Stored))
-            try:
-                end.result.CopyFrom(await self.to_payload(content, chain.from_iterable(stored)))
-            except LimitExceeded as error:
-                problem = (
-                    "all steps finished, but the output of the last step is too large to "
-                    "store as the result"
-                )
-                error.message = (
-                    f"{problem}: {error.message}; discard the output, for example with "
-                    "`pass_output: "
-                    "false`"
-                )
-                raise
+            end.result.CopyFrom(await self._result_payload(item.documents))
         commands.append(c.Command(version=1, end_attempt=end))
         await self._send_commands(commands, report=commands[-1])
+
+    async def _result_payload(self, documents: Sequence[Document]) -> c.Payload:
+        content = payload.encode_documents(documents)
+        if len(content) > self._limits.document_bytes_max:
+            if part_ids.parent_of(self._execution) is not None:
+                error = LimitExceeded(
+                    limit="document_bytes_max",
+                    allowed=self._limits.document_bytes_max,
+                    asked=len(content),
+                )
+                error.message = (
+                    f"the output of this iteration is too large to pass on: {error.message}; "
+                    "discard it with `pass_output: false`"
+                )
+                raise error
+            documents = [long_results.summary(documents)]
+            content = payload.encode_documents(documents)
+        stored = (one.value.parts for one in documents if isinstance(one.value, Stored))
+        return await self.to_payload(content, dict.fromkeys(chain.from_iterable(stored)))
 
     async def hand_back(self, last_commit: Commit | None, *, reason: str) -> None:
         """Return the execution to the cluster as PENDING, so that it is assigned again.
@@ -202,7 +208,13 @@ class AssignmentClient:
 
     async def _result(self, source: c.Payload) -> tuple[Document, ...]:
         is_stored = source.WhichOneof("body") == "stored"
-        return decode(await self.fetch(source.stored) if is_stored else source.inline)
+        content = await long_results.expand(
+            await self.fetch(source.stored) if is_stored else source.inline,
+            lambda part: self.fetch(_reference(part)),
+            asyncio.to_thread,
+            bytes_max=self._limits.document_bytes_max,
+        )
+        return decode(content)
 
     async def ask(self, command: c.Command) -> w.WordOutcome:
         """Send one command and return its outcome, applied or not. Raises `Fenced`."""

@@ -32,6 +32,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding.rows import Rows
 from molecule.model.errors import MoleculeError, StepError
 
 _BACKSTOP_S: Final = 0.1
@@ -88,8 +89,10 @@ def http_answers(instruction: RunStep) -> tuple[Answer, ...]:
     return tuple(answer for context in instruction.contexts for answer in context.answers)
 
 
-async def perform(instruction: PerformRequest, client: Any, call: CallContext) -> Reply | Failure:
-    """Send a request and return the target system's reply or a classified failure.
+async def perform(
+    instruction: PerformRequest, client: Any, call: CallContext, rows: Rows | None = None
+) -> Reply | Failure:
+    """Send a request, or write `rows`, and return the reply or a classified failure.
 
     Cancellation and the exceptions of `before_send` are not `Exception`s, and propagate. So does a
     `MoleculeError` other than `StepError`. Any other exception leaves the outcome unknown, because
@@ -99,8 +102,10 @@ async def perform(instruction: PerformRequest, client: Any, call: CallContext) -
     reply: object
     try:
         # Let the operation's own timeout fire first, because it knows whether anything was sent.
-        async with asyncio.timeout(call.timeout_s + _BACKSTOP_S):
-            if step.effect is Effect.ONCE:  # One intent covers all pages.
+        async with call.time_limit(_BACKSTOP_S):
+            if rows is not None:
+                reply = await step.component.perform_rows(client, rows, call)
+            elif step.effect is Effect.ONCE:  # One intent covers all pages.
                 reply = await perform_all(
                     step.component, client, instruction.request, call, asyncio.sleep
                 )

@@ -71,7 +71,7 @@ class OpenedProcess:
         """The connections that have an open client."""
         return [self.process.connections[name] for name in self._clients]
 
-    def _redactors_of(self, step: StepNode) -> list[Redactor]:
+    def redactors_of(self, step: StepNode) -> list[Redactor]:
         """Return a redactor for the secrets of each of the step's connections."""
         environment = self.process.environment.name
         return [self.credentials.redactor_of(environment, name) for name in step.connections]
@@ -79,7 +79,7 @@ class OpenedProcess:
     def redact_failure(self, step: StepNode, failure: Failure) -> Failure:
         """Return the failure of a step's request without any known secret."""
         failure = self.credentials.redactor.failure(failure)
-        for redactor in self._redactors_of(step):
+        for redactor in self.redactors_of(step):
             failure = redactor.failure(failure)
         return failure
 
@@ -87,7 +87,7 @@ class OpenedProcess:
         """Return the reply with its messages redacted, and the secrets that its data quotes."""
         if reply.may_quote_secrets:
             reply = await asyncio.to_thread(self.credentials.redactor.reply, reply)
-        return await quoted_secrets.inspect_reply(reply, step, self._redactors_of(step))
+        return await quoted_secrets.inspect_reply(reply, step, self.redactors_of(step))
 
     def gate(self, connection: str | None) -> GatePolicy:
         """Return the connection's gate policy, or `NO_GATE` if there is no such connection."""

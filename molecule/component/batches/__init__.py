@@ -1,0 +1,1 @@
+"""The interfaces and tools with which components read, transform and write long lists."""

@@ -1,0 +1,128 @@
+"""The optional methods with which a component handles a long list one batch at a time.
+
+Invariant: these methods give the same documents and errors as the component's ordinary methods.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
+
+from molecule.model.document import Document, DocumentRef
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from molecule.component.contract import CallContext, Reply, StepContext
+
+SHORT_LIST_MAX: Final = 1_000
+"""A step's output of up to this many documents is not held in batches."""
+BATCH_ROWS: Final = 16_384
+BATCH_BYTES: Final = 8 * 1024 * 1024
+"""The size of a batch's values as JSON, beyond which no more rows are added."""
+NO_BATCHES: Final = "no_batches"
+"""The error code with which an operation asks to be given one document at a time."""
+
+
+@dataclass(frozen=True, slots=True)
+class RowsOutcome:
+    """The output for a batch, and the errors of the rows that it lacks, by their input index."""
+
+    rows: Rows
+    errors: Mapping[int, StepError] = field(default_factory=dict)
+
+
+@runtime_checkable
+class RowsStep(Protocol):
+    """A step with `Spec.by_row` that is faster on columns than on single documents."""
+
+    def process_rows(self, rows: Rows, context: "StepContext") -> RowsOutcome | None:
+        """Process rows that share their properties. None has them processed one at a time."""
+        ...
+
+
+class Spilled(Protocol):
+    """Bytes that are kept in memory or in an encrypted temporary file, until they are unused."""
+
+    def read(self) -> bytes:
+        """Return the bytes."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class LongList:
+    """The input of a list step. Its methods block, and the step runs in a thread."""
+
+    count: int
+    batches: Callable[[], Iterator[Rows]]
+    """Yields the list in order, and may be called repeatedly. The rows of a batch share their
+    properties, and `context` returns their step context.
+    """
+    context: Callable[[Rows], "StepContext"]
+    spill: Callable[[bytes], Spilled]
+    keep: Callable[[bytes], DocumentRef]
+    """Stores one part of a `Stored` value in the cluster."""
+
+
+@runtime_checkable
+class LongListStep(Protocol):
+    """A list step that works on lists which are larger than memory."""
+
+    @property
+    def takes_long_lists(self) -> bool:
+        """Whether `process_long_list` supports this configuration."""
+        ...
+
+    def process_long_list(self, source: LongList) -> Iterable[Rows | Document]:
+        """Yield the output in order. A `StepError` fails all documents, as in `process_list`."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class RowKeys:
+    """The effect key of each row of a write.
+
+    `scope` is the same for all generated keys of a step and an execution, and empty if the step has
+    its own `effect_key`. If `numbers` is set, each key is `head`, a number and `tail`.
+    """
+
+    scope: str
+    listed: Sequence[EffectKey] = ()
+    head: str = ""
+    numbers: Sequence[int] | None = None
+    tail: str = ""
+
+    def all(self) -> Sequence[EffectKey]:
+        """Return the keys in row order."""
+        if self.numbers is None:
+            return self.listed
+        return [EffectKey(f"{self.head}{number}{self.tail}") for number in self.numbers]
+
+
+@runtime_checkable
+class BatchOperation(Protocol):
+    """An operation that can write consecutive documents with one atomic request.
+
+    If that request fails, nothing may have been written. The engine then divides the documents
+    until `perform` receives the failing one alone. An error may speed this up by giving the index
+    of the probable cause as its fact `row`.
+    """
+
+    @property
+    def writes_batches(self) -> bool:
+        """Whether the methods support this configuration."""
+        ...
+
+    def prepare_rows(self, rows: Rows, context: "StepContext") -> Rows | None:
+        """Return the rows with the request bodies as values, or None to use `prepare` on each."""
+        ...
+
+    async def perform_rows(self, client: Any, rows: Rows, call: "CallContext") -> "Reply":
+        """Write the prepared rows, whose effect keys are in `call.row_keys`."""
+        ...
+
+
+def refuse_batches(reason: str) -> StepError:
+    """Return the error that makes the engine send the step's documents one at a time."""
+    return StepError(reason, error_class=ErrorClass.DATA, error_code=NO_BATCHES)

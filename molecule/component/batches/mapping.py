@@ -1,0 +1,54 @@
+"""Evaluate named expressions for a whole batch, as `Expressions.values` does for one document."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from molecule.component.batches.contract import RowsOutcome
+from molecule.expression.expression import NOTHING, Expression, Expressions
+from molecule.expression.names import Names
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import StepError
+
+
+def evaluate_column(
+    expression: Expression, rows: Rows, names: Names
+) -> tuple[Column, Mapping[int, StepError]]:
+    """Return an expression's results, which may include `NOTHING`, and its errors by row."""
+    copied = (rows.columns or {}).get(expression.copied_field or "")
+    if copied is not None and copied.kind is not Kind.ANY:
+        return copied, {}
+    evaluated = expression.over(rows, rows.properties, names)
+    return Column(evaluated.values, declared=copied.declared if copied else ""), evaluated.errors
+
+
+def map_rows(expressions: Expressions, rows: Rows, names: Names) -> RowsOutcome:
+    """Return the rows with the objects that the expressions build as their values."""
+    columns: dict[str, Column] = {}
+    errors: dict[int, StepError] = {}
+    for name, expression in expressions.items.items():
+        column, failed = evaluate_column(expression, rows, names)
+        errors = {**failed, **errors}
+        if name.endswith("[]"):
+            column = Column(list(map(_as_list, column.values)))
+        columns[name.removesuffix("[]")] = column
+    mapped = rows.with_columns(columns)
+    if errors:
+        mapped = mapped.where([index not in errors for index in range(len(rows))])
+    if any(map(_has_gaps, (mapped.columns or {}).values())):
+        mapped = mapped.with_values(list(map(_without_gaps, mapped.values())))
+    return RowsOutcome(mapped, errors)
+
+
+def _as_list(value: Any) -> list[Any]:
+    if value is NOTHING:
+        return []
+    return value if isinstance(value, list) else [value]
+
+
+def _has_gaps(column: Column) -> bool:
+    return column.kind is Kind.ANY and type(NOTHING) in set(map(type, column.values))
+
+
+def _without_gaps(fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if value is not NOTHING}

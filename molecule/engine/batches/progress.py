@@ -1,0 +1,70 @@
+"""Count the documents of long lists, for the progress that checkpoints report."""
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.events import RowsRead
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Effects
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Batch, count_documents
+from molecule.model.encoding.load_progress import LoadProgress
+
+_CHECKPOINT_EVERY_US: Final = 2_000_000
+"""Bounds the work on a long list that a crash repeats, and the age of the reported progress."""
+
+
+def of(run: Run) -> LoadProgress:
+    """Return the execution's progress, which exists from its first long list on."""
+    if run.load is None:
+        run.load = LoadProgress()
+    return run.load
+
+
+def record_step(
+    run: Run,
+    node: StepNode,
+    inputs: DocumentList,
+    finished: int,
+    started_at_ms: int,
+    *,
+    done: int = 0,
+) -> None:
+    """Record that a step has finished `done` documents, and the first `finished` of `inputs`."""
+    left = count_documents(inputs.items[finished:])
+    done += count_documents(inputs.items[:finished])
+    _record(run, node, done, done + left, started_at_ms)
+
+
+def record_reading(run: Run, frame: Effects, count: int, share: float = 0.0) -> None:
+    """Record that an operation has read `count` values, which are `share` of all."""
+    _record(run, frame.node, count, int(count / share) if share else 0, frame.started_at_ms)
+
+
+def count_read(run: Run, frame: Effects, values: tuple[Any, ...]) -> None:
+    """Count an operation's result if it is a long list."""
+    if any(type(value) is Batch for value in values):
+        count = count_values(values)
+        of(run).read += count
+        record_reading(run, frame, count, 1.0)
+
+
+def count_values(values: Iterable[Any]) -> int:
+    """Return the number of documents that the values of a reply become."""
+    return sum(value.count if type(value) is Batch else 1 for value in values)
+
+
+def on_rows_read(run: Run, event: RowsRead) -> None:
+    """Report the progress of a call that is still reading."""
+    frame = run.calls.get(event.call)
+    if isinstance(frame, Effects):
+        record_reading(run, frame, event.count, event.share)
+        run.wants_commit = True
+
+
+def _record(run: Run, node: StepNode, done: int, total: int, started_at_ms: int) -> None:
+    load = of(run)
+    load.step, load.done, load.total = node.path, done, total
+    load.started_at_ms, load.at_ms = started_at_ms, run.now_ms
+    run.wants_commit = run.wants_commit or run.progress.spent_us > _CHECKPOINT_EVERY_US

@@ -1,0 +1,210 @@
+"""Decide how many consecutive documents an operation writes with one atomic request.
+
+The number adapts to the time that requests take. If a request fails, its documents are bisected
+until the failing one is sent alone, so `on_error` and `retry` treat it like any single document.
+
+Invariant: documents are written in list order, and none is written after a failure that fails the
+step.
+"""
+
+from typing import Final
+
+from molecule.component.batches.contract import BATCH_ROWS, NO_BATCHES, BatchOperation
+from molecule.component.contract import Request
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import BatchWrite, ExpandBatches
+from molecule.engine.state.batch_frame import Batching
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Effects, Sequence
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Batch, Document, Stored, count_documents, is_batch
+from molecule.model.effect import Effect, ErrorClass
+
+_ONCE_ROWS_MAX: Final = 500
+"""The documents of one intent. An operator who abandons it gets a dead letter for each."""
+_PLAIN_ROWS_MAX: Final = 4_096
+"""Documents outside batches may be large, and their size is not known."""
+_GROWTH: Final = 4
+_QUICK_US: Final = 400_000
+_SLOW_US: Final = 2_000_000
+_TIMEOUT_CODES: Final = frozenset({"timeout", "timed_out"})
+_TRANSIENT: Final = frozenset({ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN})
+
+
+def is_supported(run: Run, node: StepNode) -> bool:
+    """Return whether an operation may write several documents with one request."""
+    if not run.facts.batches or node.output.mode is not OutputMode.KEEP:
+        return False
+    if not getattr(node.component, "writes_batches", False) or node.undo or node.verify:
+        return False
+    connection = run.process.connections.get(node.connection or "")
+    if node.guard.has_rate or (connection is not None and connection.gate.has_rate):
+        return False
+    if node.effect is Effect.ONCE and (node.effect_key is not None or run.facts.assume):
+        return False
+    return isinstance(node.component, BatchOperation) and not node.config.in_verify
+
+
+def batching_for(run: Run, sequence: Sequence, node: StepNode) -> Batching | None:
+    """Return the initial state for a step that writes in batches, or None for any other."""
+    documents = sequence.documents
+    if (len(documents) == 1 and not documents.has_batches) or not is_supported(run, node):
+        return None
+    # An intent names one document, so only the documents of a `Batch` can share it.
+    return Batching() if node.effect is not Effect.ONCE or documents.has_batches else None
+
+
+def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
+    """Select the next documents and return their request, or None if one goes alone."""
+    items = frame.sequence.documents.items
+    limit = max(state.suspects // 2, 1) if state.suspects else state.size
+    limit = state.prefix or limit
+    if frame.node.effect is Effect.ONCE:
+        limit = min(limit, _ONCE_ROWS_MAX)
+    first = items[frame.next]
+    if state.is_refused:
+        return None
+    if is_batch(first):
+        if first.value.count > limit:
+            _replace_current(frame, state, first.value.divide(first, limit))
+        count, span = min(first.value.count, limit), 1
+    elif frame.node.effect is Effect.ONCE:
+        count = span = 1
+    else:
+        count = span = _count_plain(run, frame, min(limit, _PLAIN_ROWS_MAX))
+    if count == 1:
+        return None
+    state.span = span
+    return Request(f"{frame.node.type}: {count} documents in one transaction", {"documents": count})
+
+
+def needs(run: Run, state: Batching) -> int:
+    """Return the number of results that must be committed before the next request is sent.
+
+    The step's own results do not change its requests, so they only count now and then.
+    """
+    results = run.progress.results
+    if state.needs is None or results - state.needs >= run.limits.effects_per_checkpoint_max:
+        state.needs = results
+    return state.needs
+
+
+def expand_current(run: Run, frame: Effects) -> None:
+    """Have the current batch replaced by its documents."""
+    current = frame.sequence.documents[frame.next]
+    run.call(frame, ExpandBatches(run.next_number(), frame.node, (current,)))
+
+
+def on_expanded(frame: Effects, state: Batching, documents: list[Document]) -> None:
+    """Replace the current batch by its documents."""
+    _replace_current(frame, state, documents)
+
+
+def current(frame: Effects) -> tuple[Document, ...]:
+    """Return the documents and batches of the current request, or none if it has one document."""
+    span = frame.batching.span if frame.batching is not None else 0
+    return tuple(frame.sequence.documents.items[frame.next : frame.next + span])
+
+
+def describe(run: Run, frame: Effects) -> BatchWrite | None:
+    """Return what the shell needs to write the current request, if it has several documents."""
+    documents, sequence, node = current(frame), frame.sequence, frame.node
+    if not documents:
+        return None
+    context = step_contexts.for_batch(run, sequence, node, documents[0])
+    return BatchWrite(
+        documents, context, _key_scope(run, node), step_contexts.key_suffix(run, sequence)
+    )
+
+
+def single_key_scope(run: Run, frame: Effects, *, may_repeat: bool) -> str | None:
+    """Return the scope of a single document's effect key, if a batch may have had the document."""
+    is_shared = frame.batching is not None or (may_repeat and run.facts.batches)
+    return _key_scope(run, frame.node) if is_shared else None
+
+
+def _key_scope(run: Run, node: StepNode) -> str:
+    return "" if node.effect_key is not None else step_contexts.key_scope(run, node)
+
+
+def on_written(frame: Effects, state: Batching, duration_us: int) -> None:
+    """Adapt the size after a request of several documents has succeeded."""
+    count = count_documents(current(frame))
+    if state.suspects:
+        state.suspects, state.prefix = max(state.suspects - count, 0), 0
+    elif duration_us > _SLOW_US:
+        state.size = max(count // 2, 2)
+    elif duration_us < _QUICK_US:
+        state.size = min(max(state.size, count * _GROWTH), BATCH_ROWS * 2)
+    state.since_failure += count
+
+
+def on_single_finished(state: Batching) -> None:
+    """Adapt the size after a document was sent alone."""
+    if state.suspects == 1:
+        # The next bad document is probably about as far away as the last one was.
+        state.size, state.since_failure = max(min(state.size, state.since_failure), 1), 0
+    else:
+        state.size, state.since_failure = max(state.size, 2), state.since_failure + 1
+    state.suspects, state.prefix = max(state.suspects - 1, 0), 0
+
+
+def should_retry(failure: Failure) -> bool:
+    """Return whether a failed request of several documents is sent again as it is."""
+    return failure.error_class in _TRANSIENT and failure.code not in _TIMEOUT_CODES
+
+
+def on_failed(frame: Effects, state: Batching, failure: Failure) -> None:
+    """Narrow down the documents of a request that will not be sent again."""
+    count, row = count_documents(current(frame)), failure.row
+    state.span = state.suspects = state.prefix = 0
+    if failure.code == NO_BATCHES:
+        state.is_refused = True
+    elif failure.code in _TIMEOUT_CODES:
+        state.size = max(count // (2 * _GROWTH), 1)
+    elif failure.error_class in _TRANSIENT:
+        state.suspects = 1
+    elif row is not None and row < count:
+        state.suspects, state.prefix = row + 1, row
+    else:
+        state.suspects = count
+
+
+def joined(documents: DocumentList) -> DocumentList:
+    """Return the list with the adjacent parts of each divided batch as one batch again."""
+    result: list[Document] = []
+    for document in documents:
+        is_pair = result and isinstance(result[-1].value, Batch) and is_batch(document)
+        both = result[-1].value.join(result[-1], document) if is_pair else None
+        if both is None:
+            result.append(document)
+        else:
+            result[-1] = both
+    return DocumentList(result)
+
+
+def _count_plain(run: Run, frame: Effects, limit: int) -> int:
+    """Count the following documents that can share a request and a step context."""
+    sequence = frame.sequence
+    candidates = sequence.documents.items[frame.next : frame.next + limit]
+    if isinstance(step_contexts.caught_at(sequence), DocumentList):
+        return 1  # Each document has its own `$error`.
+    reads_parent, parent = run.process.definition.reads_parent, candidates[0].id.rpartition(".")[0]
+    for count, document in enumerate(candidates):
+        if (
+            isinstance(document.value, Stored)
+            or (reads_parent and document.id.rpartition(".")[0] != parent)
+            or (sequence.parent and error_catching.has_failed_input(sequence, document))
+        ):
+            return max(count, 1)
+    return len(candidates)
+
+
+def _replace_current(frame: Effects, state: Batching, parts: list[Document]) -> None:
+    """Replace the current batch by its parts, and remove the finished documents from the input."""
+    items = frame.sequence.documents.items
+    state.removed += count_documents(items[: frame.next])
+    frame.sequence.documents = DocumentList([*parts, *items[frame.next + 1 :]])
+    frame.next = 0

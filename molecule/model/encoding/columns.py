@@ -1,0 +1,120 @@
+"""Hold the values of one column of a batch, and compress or decode them on demand.
+
+A step that leaves a column as it is passes on its compressed bytes without touching any value.
+"""
+
+from enum import StrEnum
+from typing import Any, Final
+
+import orjson
+
+from molecule.model.encoding import payload
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+
+_TEXT_TYPES: Final = frozenset({str, type(None)})
+_INTEGER_TYPES: Final = frozenset({int, type(None)})
+_COMPRESSION_LEVEL: Final = 1
+
+
+class Kind(StrEnum):
+    """The type of all values of a column that are not null."""
+
+    TEXT = "text"
+    INTEGER = "integer"
+    """Integers that a float holds exactly."""
+    ANY = "any"
+
+
+class Column:
+    """An immutable list of document values.
+
+    `declared` is the column's SQL type at its source, if that is known.
+    """
+
+    __slots__ = ("_compressed", "_json", "_kind", "_size_bytes", "_values", "declared")
+
+    def __init__(self, values: list[Any], kind: Kind | None = None, declared: str = "") -> None:
+        self._values: list[Any] | None = values
+        self._kind = kind
+        self._json: bytes | None = None
+        self._compressed: bytes | None = None
+        self._size_bytes = 0
+        self.declared = declared
+
+    @classmethod
+    def from_json(cls, content: bytes, kind: Kind, declared: str = "") -> "Column":
+        """Return the column whose `json` is `content`."""
+        column = cls([], kind, declared)
+        column._values, column._json, column._size_bytes = None, content, len(content)
+        return column
+
+    @classmethod
+    def from_compressed(
+        cls, content: bytes, size_bytes: int, kind: Kind, declared: str
+    ) -> "Column":
+        """Return the column whose `compressed` is `content`."""
+        column = cls([], kind, declared)
+        column._values, column._compressed, column._size_bytes = None, content, size_bytes
+        return column
+
+    @property
+    def values(self) -> list[Any]:
+        """The values, which the caller must not change."""
+        if self._values is None:
+            decode = payload.decode_value if self._kind is Kind.ANY else orjson.loads
+            self._values = decode(self.json)
+            if self._compressed is not None:
+                self._json = None
+        return self._values
+
+    @property
+    def kind(self) -> Kind:
+        """The type that the values share."""
+        if self._kind is None:
+            self._kind = _kind_of(self.values)
+        return self._kind
+
+    @property
+    def json(self) -> bytes:
+        """The values as a JSON array, with the tags of `payload` if the kind is `ANY`."""
+        if self._json is None:
+            if self._compressed is not None:
+                import cramjam
+
+                decompressed = cramjam.zstd.decompress(self._compressed, self._size_bytes)
+                self._json = bytes(decompressed)
+            elif self.kind is Kind.ANY:
+                self._json = payload.encode_value(self._values, in_order=True)
+            else:
+                self._json = orjson.dumps(self._values)
+            self._size_bytes = len(self._json)
+        return self._json
+
+    @property
+    def size_bytes(self) -> int:
+        """The length of `json`."""
+        return self._size_bytes or len(self.json)
+
+    @property
+    def compressed(self) -> bytes:
+        """The result of compressing `json` with Zstandard."""
+        if self._compressed is None:
+            import cramjam
+
+            self._compressed = bytes(cramjam.zstd.compress(self.json, _COMPRESSION_LEVEL))
+        return self._compressed
+
+    def with_values(self, values: list[Any]) -> "Column":
+        """Return a column with some of this column's values."""
+        return Column(values, None if self._kind is Kind.ANY else self._kind, self.declared)
+
+
+def _kind_of(values: list[Any]) -> Kind:
+    types = set(map(type, values))
+    if types <= _TEXT_TYPES:
+        return Kind.TEXT
+    if types <= _INTEGER_TYPES:
+        numbers = values if len(types) == 1 else [0, *filter(None, values)]
+        if min(numbers) >= -SAFE_INTEGER_MAX and max(numbers) <= SAFE_INTEGER_MAX:
+            return Kind.INTEGER
+    return Kind.ANY

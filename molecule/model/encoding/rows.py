@@ -1,0 +1,229 @@
+"""Hold consecutive documents of a long list by column, and encode them as one compressed batch.
+
+A batch is the length of its header in four bytes, the header as JSON, and the compressed columns in
+the order of the header.
+
+Invariant: `Rows.documents` returns exactly the documents that the rows were made of, with their
+ids, properties and field order.
+"""
+
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import compress, repeat
+from typing import Any, Final
+
+import orjson
+
+from molecule.model.document import Batch, Document
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.errors import DamagedData
+from molecule.model.naming.ids import DocumentId
+
+_VERSION: Final = 1
+_LENGTH_BYTES: Final = 4
+_NAME_BYTES: Final = len('"":')
+_JSON: Final = "application/json"
+
+
+@dataclass(frozen=True, slots=True)
+class Rows:
+    """A table of documents.
+
+    If all values are objects with the same fields, `columns` has one column per field. Otherwise
+    `whole` holds the values.
+
+    A document's id is `parent`, a full stop and its entry in `ids`. Without `ids`, the entries are
+    consecutive numbers that start at `first`. All documents have `media_type` and `properties`,
+    unless `own` holds that pair for each.
+    """
+
+    count: int
+    columns: Mapping[str, Column] | None = None
+    whole: Column | None = None
+    parent: str = ""
+    first: int = 0
+    ids: Column | None = None
+    media_type: str = _JSON
+    properties: dict[str, Any] = field(default_factory=dict)
+    own: Column | None = None
+
+    @classmethod
+    def of_values(cls, values: list[Any]) -> "Rows":
+        """Return rows with these values, and neither ids nor properties."""
+        return cls(len(values)).with_values(values)
+
+    @classmethod
+    def of_documents(cls, documents: Sequence[Document]) -> "Rows":
+        """Return the rows for one or more documents."""
+        head = documents[0]
+        rows = cls.of_values([document.value for document in documents])
+        rows = rows.with_ids([document.id for document in documents])
+        if all(
+            item.properties == head.properties and item.media_type == head.media_type
+            for item in documents
+        ):
+            return replace(rows, media_type=head.media_type, properties=head.properties)
+        return replace(rows, own=Column([[item.media_type, item.properties] for item in documents]))
+
+    def __len__(self) -> int:
+        return self.count
+
+    @property
+    def names(self) -> tuple[str, ...] | None:
+        """The fields that every value has, or None if the values differ in shape."""
+        return None if self.columns is None else tuple(self.columns)
+
+    def column(self, name: str) -> list[Any]:
+        """Return the values of one of `names`."""
+        return (self.columns or {})[name].values
+
+    def values(self) -> list[Any]:
+        """Return the value of each document."""
+        if self.columns is None:
+            return self.whole.values if self.whole is not None else []
+        cells = zip(*(column.values for column in self.columns.values()), strict=True)
+        return list(map(dict, map(zip, repeat(tuple(self.columns)), cells)))
+
+    def numbers(self) -> Sequence[int] | None:
+        """Return each document's position under `parent`, or None if not all are its children."""
+        if self.ids is None:
+            return range(self.first, self.first + self.count)
+        return self.ids.values if self.ids.kind is Kind.INTEGER else None
+
+    def document_ids(self) -> list[DocumentId]:
+        """Return the id of each document."""
+        prefix = f"{self.parent}." if self.parent else ""
+        return [DocumentId(f"{prefix}{entry}") for entry in self._id_column().values]
+
+    def documents(self) -> list[Document]:
+        """Return the rows as documents."""
+        ids, values = self.document_ids(), self.values()
+        if self.own is None:
+            shared = repeat(self.media_type), repeat(self.properties)
+            return list(map(Document, ids, values, *shared))
+        return list(map(Document, ids, values, *zip(*self.own.values, strict=True)))
+
+    @property
+    def size_bytes(self) -> int:
+        """The approximate size of all values as JSON."""
+        names = sum(len(name) + _NAME_BYTES for name in self.columns or ())
+        return names * self.count + self.content_bytes
+
+    @property
+    def content_bytes(self) -> int:
+        """The approximate size of all values as JSON, without the names of `columns`."""
+        if self.columns is None:
+            return self.whole.size_bytes if self.whole is not None else 0
+        return sum(column.size_bytes for column in self.columns.values())
+
+    def with_columns(self, columns: Mapping[str, Column]) -> "Rows":
+        """Return the same documents with objects of these fields as their values."""
+        if not columns:
+            return replace(self, columns=None, whole=Column([{} for _ in range(self.count)]))
+        return replace(self, columns=columns, whole=None)
+
+    def with_values(self, values: list[Any]) -> "Rows":
+        """Return the same documents with other values."""
+        names = tuple(values[0]) if set(map(type, values)) == {dict} else ()
+        if not names or not all(map(names.__eq__, map(tuple, values))):
+            return replace(self, columns=None, whole=Column(values))
+        cells = map(list, zip(*map(dict.values, values), strict=True))
+        return self.with_columns(dict(zip(names, map(Column, cells), strict=True)))
+
+    def with_ids(self, ids: Sequence[str]) -> "Rows":
+        """Return the same values with these ids."""
+        parent = os.path.commonprefix(list(ids)).rpartition(".")[0]  # noqa: RUF071 - not paths
+        cut = len(parent) + 1 if parent else 0
+        entries = [name[cut:] for name in ids]
+        if all(map(str.isdecimal, entries)):
+            numbers = list(map(int, entries))
+            if list(map(str, numbers)) == entries and _is_integer(column := Column(numbers)):
+                return replace(self, parent=parent, first=0, ids=column)
+        return replace(self, parent=parent, first=0, ids=Column(entries, Kind.TEXT))
+
+    def where(self, mask: Sequence[object]) -> "Rows":
+        """Return the rows whose entry in `mask` is true."""
+        return self if all(mask) else self._select(lambda values: list(compress(values, mask)))
+
+    def take(self, indexes: Sequence[int]) -> "Rows":
+        """Return the rows at these indexes, in that order."""
+        return self._select(lambda values: list(map(values.__getitem__, indexes)))
+
+    def slice(self, start: int, stop: int) -> "Rows":
+        """Return the rows from `start` up to `stop`."""
+        is_whole = start == 0 and stop >= self.count
+        return self if is_whole else self._select(lambda values: values[start:stop])
+
+    def _select(self, select: Callable[[list[Any]], list[Any]]) -> "Rows":
+        def of(column: Column) -> Column:
+            return column.with_values(select(column.values))
+
+        ids = of(self._id_column())
+        return replace(
+            self,
+            count=len(ids.values),
+            columns=self.columns and {name: of(column) for name, column in self.columns.items()},
+            whole=self.whole and of(self.whole),
+            first=0,
+            ids=ids,
+            own=self.own and of(self.own),
+        )
+
+    def _id_column(self) -> Column:
+        return self.ids or Column(list(range(self.first, self.first + self.count)), Kind.INTEGER)
+
+    def stored_columns(self) -> Iterator[tuple[str, str, Column]]:
+        """Yield the role, the name and the content of each column that a batch stores."""
+        for name, column in (self.columns or {}).items():
+            yield "field", name, column
+        for role, other in (("whole", self.whole), ("ids", self.ids), ("own", self.own)):
+            if other is not None:
+                yield role, "", other
+
+
+def _is_integer(column: Column) -> bool:
+    return column.kind is Kind.INTEGER
+
+
+def encode(rows: Rows) -> bytes:
+    """Return the content of a batch. Raises `TypeError` for a value that no document can hold."""
+    columns = list(rows.stored_columns())
+    described = [
+        [role, name, len(column.compressed), column.size_bytes, column.kind, column.declared]
+        for role, name, column in columns
+    ]
+    header = orjson.dumps({"version": _VERSION, "count": rows.count, "columns": described})
+    parts = (column.compressed for _, _, column in columns)
+    return b"".join((len(header).to_bytes(_LENGTH_BYTES), header, *parts))
+
+
+def decode(content: bytes, document: Document) -> Rows:
+    """Return all rows of a batch's content, of which the document may stand for only some."""
+    batch: Batch = document.value
+    offset = _LENGTH_BYTES + int.from_bytes(content[:_LENGTH_BYTES])
+    header = orjson.loads(content[_LENGTH_BYTES:offset])
+    if header["version"] != _VERSION:
+        raise DamagedData(f"a batch has version {header['version']}, but only {_VERSION} is known")
+    fields: dict[str, Column] = {}
+    others: dict[str, Column] = {}
+    for role, name, length, size_bytes, kind, declared in header["columns"]:
+        compressed, offset = content[offset : offset + length], offset + length
+        column = Column.from_compressed(compressed, size_bytes, Kind(kind), declared)
+        (fields if role == "field" else others)[name if role == "field" else role] = column
+    return Rows(
+        header["count"],
+        fields or None,
+        others.get("whole"),
+        batch.parent,
+        batch.first,
+        others.get("ids"),
+        document.media_type,
+        document.properties,
+        others.get("own"),
+    )
+
+
+def selected(rows: Rows, batch: Batch) -> Rows:
+    """Return those of the decoded rows that belong to the batch."""
+    return rows.slice(batch.start, batch.start + batch.count)

@@ -1,0 +1,132 @@
+"""Keep the batches of one attempt, and upload those that a checkpoint or a result refers to.
+
+Batches that only exist between two checkpoints never reach the cluster.
+
+Invariant: a command is sent only after a majority of voters has every batch that it refers to.
+"""
+
+import asyncio
+import hashlib
+import weakref
+from collections.abc import Callable, Coroutine, Iterable
+from concurrent.futures import Future
+from typing import Any, Final, TypeVar
+
+from molecule.expression.expression import data_error
+from molecule.model.document import Batch, Document, DocumentRef
+from molecule.model.encoding import rows as row_codec
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import MoleculeError
+from molecule.model.naming.ids import Digest
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.worker.batches.spill import Spill, SpilledBytes
+from molecule.worker.node_client.chunk_upload import DocumentStore
+
+_UPLOADS_AT_ONCE: Final = 4
+_Result = TypeVar("_Result")
+
+
+class BatchStore:
+    """The batches of one attempt. All methods but `upload` and `close` block, so use a thread."""
+
+    def __init__(self, documents: DocumentStore, spill: Spill) -> None:
+        self._documents = documents
+        self.spill = spill
+        self._loop = asyncio.get_running_loop()
+        self._local: weakref.WeakValueDictionary[Digest, SpilledBytes] = (
+            weakref.WeakValueDictionary()
+        )
+        self._waiting: set[Future[Any]] = set()
+        self._is_closed = False
+        self._last: tuple[Document, Rows] | None = None
+        """The batch that was last loaded in part, because its other parts are needed next."""
+
+    def close(self) -> None:
+        """Stop the threads that are still working for this attempt."""
+        self._is_closed, self._last = True, None
+        for future in list(self._waiting):
+            future.cancel()
+
+    def store(self, rows: Rows) -> Batch:
+        """Keep the rows and return their batch. Raises `StepError`."""
+        self._check_open()
+        try:
+            content = row_codec.encode(rows)
+        except TypeError as error:
+            raise data_error(f"a value cannot be stored: {error}") from None
+        digest = Digest(hashlib.sha256(content).hexdigest())
+        local = self._local.get(digest)
+        if local is None:
+            local = self._local[digest] = self.spill.put(content)
+        return Batch(
+            DocumentRef(digest, len(content)),
+            rows.count,
+            rows.size_bytes // rows.count,
+            parent=rows.parent,
+            first=rows.first,
+            local=local,
+        )
+
+    def document(self, rows: Rows) -> Document:
+        """Keep the rows and return the document that stands for them."""
+        batch = self.store(rows)
+        return Document(batch.id, batch, rows.media_type, rows.properties)
+
+    def load(self, document: Document) -> Rows:
+        """Return the rows of a batch, which is fetched if an earlier owner stored it."""
+        self._check_open()
+        batch: Batch = document.value
+        key = batch.changed(start=0, count=0, local=None).held_by(document)
+        last = self._last
+        rows = last[1] if last and last[0] == key else row_codec.decode(self._read(batch), document)
+        self._last = (key, rows) if batch.count < rows.count else None
+        return row_codec.selected(rows, batch)
+
+    def wait_for(self, work: Callable[[], Coroutine[Any, Any, _Result]]) -> _Result:
+        """Run a coroutine on the event loop and wait for its result."""
+        self._check_open()
+        future = asyncio.run_coroutine_threadsafe(work(), self._loop)
+        self._waiting.add(future)
+        try:
+            if self._is_closed:
+                future.cancel()
+            return future.result()
+        finally:
+            self._waiting.discard(future)
+
+    def pending(self, references: Iterable[DocumentRef]) -> list[SpilledBytes]:
+        """Return those of the referenced batches that only this worker has."""
+        copies = (self._local.get(part.digest) for part in references) if self._local else ()
+        return [copy for copy in copies if copy is not None and not copy.is_uploaded]
+
+    async def upload(self, copies: Iterable[SpilledBytes]) -> None:
+        """Store batches in the cluster."""
+        remaining = iter(copies)
+
+        async def put_remaining() -> None:
+            for copy in remaining:
+                await self._documents.put(await asyncio.to_thread(copy.read))
+                copy.is_uploaded = True
+
+        tasks = [asyncio.create_task(put_remaining()) for _ in range(_UPLOADS_AT_ONCE)]
+        try:
+            await asyncio.gather(*tasks)
+        finally:
+            for task in tasks:
+                task.cancel()
+
+    def _read(self, batch: Batch) -> bytes:
+        if isinstance(batch.local, SpilledBytes):
+            return batch.local.read()
+        (part,) = batch.parts
+        wanted = c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
+        content = self.wait_for(lambda: self._documents.fetch(wanted))
+        if hashlib.sha256(content).hexdigest() != part.digest:
+            raise MoleculeError(
+                f"the document {part.digest} is corrupt: its content does not match its digest"
+            )
+        return content
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise MoleculeError("the attempt has ended")

@@ -1,0 +1,62 @@
+"""Connect an operation that reads a long list to its attempt: batches, progress and secrets."""
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.batches.time_limits import RollingTimeouts
+from molecule.model.document import Batch
+from molecule.model.encoding.columns import Kind
+from molecule.model.encoding.rows import Rows
+from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.security.redaction import Redactor
+
+_REPORT_EVERY_S: Final = 2.0
+
+
+class ListReading:
+    """The list builder of one call, and the secrets that its batches quote."""
+
+    def __init__(
+        self,
+        store: BatchStore,
+        redactors: Sequence[Redactor],
+        report: Callable[[int, float], None],
+        *,
+        is_rolling: bool,
+    ) -> None:
+        """Create the builder. `report` is called on the event loop, every few seconds."""
+        loop, reported_s = asyncio.get_running_loop(), time.monotonic()
+        self.timeouts = timeouts = RollingTimeouts() if is_rolling else None
+        self.quoted: dict[str, str] = {}
+        quoted = self.quoted
+
+        def keep(rows: Rows) -> Batch:
+            batch = store.store(rows)
+            for redactor in redactors:
+                quoted.update(_quotes(redactor, rows))
+            return batch
+
+        def on_progress(count: int, share: float) -> None:
+            nonlocal reported_s
+            if timeouts is not None:
+                loop.call_soon_threadsafe(timeouts.restart)
+            if time.monotonic() - reported_s > _REPORT_EVERY_S:
+                reported_s = time.monotonic()
+                loop.call_soon_threadsafe(report, count, share)
+
+        self.builder = ListBuilder(keep, on_progress)
+
+
+def _quotes(redactor: Redactor, rows: Rows) -> dict[str, str]:
+    found = redactor.quotes(dict.fromkeys(rows.names or ()))
+    for _, _, column in rows.stored_columns():
+        if column.kind is Kind.INTEGER:
+            continue
+        # Bytes are stored as base64, in which the search would miss a secret.
+        has_bytes = column.kind is Kind.ANY and b'"$bytes"' in column.json
+        if redactor.may_occur_in(column.values) if has_bytes else redactor.may_be_in(column.json):
+            found |= redactor.quotes(column.values)
+    return found

@@ -1,0 +1,139 @@
+"""Run the work on long lists of one attempt, in a thread of its own."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from itertools import islice
+from typing import Any, Final, TypeVar
+
+from molecule.component.batches.contract import BATCH_ROWS, SHORT_LIST_MAX
+from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.contract import Reply
+from molecule.engine.protocol.instructions import (
+    BatchWrite,
+    Commit,
+    ExpandBatches,
+    Finish,
+    PerformRequest,
+    RunBatches,
+)
+from molecule.model.document import Document, DocumentRef, Stored, is_batch
+from molecule.model.encoding import long_results
+from molecule.model.errors import StepError
+from molecule.model.runtime import document_samples
+from molecule.worker.batches import step_calls, write_preparation
+from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.batches.spill import Spill, SpilledBytes
+from molecule.worker.batches.write_preparation import PreparedWrite
+from molecule.worker.node_client.chunk_upload import ChunkUploader, DocumentStore
+
+_Result = TypeVar("_Result")
+_Report = TypeVar("_Report", Commit, Finish)
+_PAGED_ROWS_MIN: Final = BATCH_ROWS // 2
+"""Pages are gathered until they fill a batch of this size."""
+
+
+class LongLists:
+    """The batches of one attempt and the thread that works on them, both created on first use."""
+
+    def __init__(
+        self, documents: DocumentStore, spill: Spill, *, pin_ms: int, result_bytes_max: int
+    ) -> None:
+        self._documents, self._spill, self._pin_ms = documents, spill, pin_ms
+        self._result_bytes_max = result_bytes_max
+        self._store: BatchStore | None = None
+        self._thread: ThreadPoolExecutor | None = None
+
+    @property
+    def store(self) -> BatchStore:
+        """The attempt's batches."""
+        if self._store is None:
+            self._store = BatchStore(self._documents, self._spill)
+        return self._store
+
+    def close(self) -> None:
+        """Stop the thread at its next batch."""
+        if self._store is not None:
+            self._store.close()
+        if self._thread is not None:
+            self._thread.shutdown(wait=False, cancel_futures=True)
+
+    async def run(self, item: RunBatches | ExpandBatches) -> step_calls.Outputs:
+        """Carry out an instruction."""
+        store = self.store
+        if isinstance(item, ExpandBatches):
+            return await self._in_thread(step_calls.expand, item, store)
+        uploader = ChunkUploader(self._documents, pin_ms=self._pin_ms)
+
+        def keep(content: bytes) -> DocumentRef:
+            return store.wait_for(lambda: uploader.upload(content))
+
+        return await self._in_thread(step_calls.run, item, store, keep)
+
+    async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
+        """Prepare the documents of a write. Raises `StepError`."""
+        return await self._in_thread(write_preparation.prepare, item.step, write, self.store)
+
+    async def in_batches(self, reply: Reply, earlier: tuple[Any, ...]) -> Reply | None:
+        """Return the reply with `earlier` and its values in batches, or None if they are few."""
+        enough = SHORT_LIST_MAX if reply.next_request is None else _PAGED_ROWS_MIN
+        values = (*earlier, *reply.values)
+        if len(values) <= enough or any(isinstance(value, Stored) for value in values):
+            return None
+        builder = ListBuilder(self.store.store)
+
+        def build() -> Reply | None:
+            try:
+                builder.extend(values)
+                return replace(reply, values=builder.finish())
+            except StepError:
+                return None  # The values stay in memory, where they are already.
+
+        return await self._in_thread(build)
+
+    def pending(self, item: Commit | Finish) -> list[SpilledBytes]:
+        """Return the batches that must be uploaded before the instruction is carried out.
+
+        Call this before the interpreter continues, because it may discard them.
+        """
+        if self._store is None or item.checkpoint is None:
+            return []
+        return self._store.pending(item.checkpoint.refers_to)
+
+    async def with_samples(self, item: _Report) -> _Report:
+        """Return a report whose samples have the first documents of their batches."""
+        if not any(is_batch(one) for output in item.outputs for one in output.documents):
+            return item
+        outputs = [
+            replace(
+                output,
+                documents=await self._first(output.documents, document_samples.DOCUMENTS_MAX),
+            )
+            for output in item.outputs
+        ]
+        return replace(item, outputs=tuple(outputs))
+
+    async def with_result(self, item: Finish) -> Finish:
+        """Return the final report with a result that can be stored, and upload its batches."""
+        if not any(map(is_batch, item.documents)):
+            return item
+        if long_results.least_size_bytes(item.documents) > self._result_bytes_max:
+            summary = long_results.summary(item.documents)
+            return replace(item, documents=(summary,), summarized=item.document_count)
+        if item.quoted:  # Secrets cannot be redacted from a batch.
+            return replace(item, documents=await self._first(item.documents, None))
+        parts = (one.value.parts[0] for one in item.documents if is_batch(one))
+        await self.store.upload(self.store.pending(dict.fromkeys(parts)))
+        return item
+
+    async def _first(
+        self, documents: Sequence[Document], count: int | None
+    ) -> tuple[Document, ...]:
+        expanded = step_calls.expanded(documents, self.store)
+        return await self._in_thread(lambda: tuple(islice(expanded, count)))
+
+    async def _in_thread(self, work: Callable[..., _Result], *arguments: Any) -> _Result:
+        if self._thread is None:
+            self._thread = ThreadPoolExecutor(1, thread_name_prefix="batches")
+        return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
