@@ -80,6 +80,7 @@ class NodeSide:
     ended: c.EndAttempt | None = None
     words: int = 0
     steps: list[str] = field(default_factory=list)
+    timeline: list[c.StepRecord] = field(default_factory=list)
     dead_letters: list[c.DeadLetter] = field(default_factory=list)
     answers: list[w.CallAnswer] = field(default_factory=list)
     """Canned answers to return, in order, instead of handling the calls."""
@@ -156,12 +157,14 @@ class NodeSide:
         self.intents = {key: known for key, known in self.intents.items() if not known[1]}
         self.signals = [one for one in self.signals if one.id not in body.consumed]
         self.steps += [step.step for step in body.steps]
+        self.timeline += body.steps
         self.dead_letters += body.dead_letters
 
     def _end(self, body: c.EndAttempt) -> None:
         assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
         self.ended = body
         self.steps += [step.step for step in body.steps]
+        self.timeline += body.steps
         self.dead_letters += body.dead_letters
 
     def results(self) -> tuple[Document, ...]:
@@ -196,6 +199,7 @@ class Owners:
         self.reported_steps: list[str] = []
         self.attempt_number = 1
         self.is_careful = False
+        self.batches = False
         self.origin = ""
         """The execution that this one retries."""
         self.trace = b""
@@ -264,6 +268,8 @@ class Owners:
             token=node.token,
             attempt=self.attempt_number,
             careful=self.is_careful,
+            batches=self.batches,
+            may_repeat=self.batches and self.attempts > 1,
             version="v1",
             environment="test",
             input=self.input,

@@ -123,6 +123,11 @@ class BatchOperation(Protocol):
         ...
 
 
+def blame_row(error: StepError, row: int | None) -> None:
+    """Give an error the index of the row that caused it, or None if that is unknown."""
+    error.facts = {**error.facts, "row": row}
+
+
 def refuse_batches(reason: str) -> StepError:
     """Return the error that makes the engine send the step's documents one at a time."""
     return StepError(reason, error_class=ErrorClass.DATA, error_code=NO_BATCHES)

@@ -7,7 +7,7 @@ before the commit request is definite.
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
@@ -332,9 +332,14 @@ class Sql:
         """Claim an effect key in the current transaction; return False if already claimed."""
         if not await self.dialect.claim_effect_key(connection, key):
             return False
-        await effect_expiry.check_not_expired(self.dialect, connection, key)
-        await connection.execution_options(**{_CLAIMED_OPTION: key})
+        await self.record_claims(connection, [key])
         return True
+
+    async def record_claims(self, connection: "AsyncConnection", keys: Sequence[str]) -> None:
+        """Check that the keys which a step has just claimed are new, and schedule the cleanup."""
+        await effect_expiry.check_not_expired(self.dialect, connection, keys[0])
+        key = next(filter(effect_expiry.is_cleanup_due, keys), keys[0])
+        await connection.execution_options(**{_CLAIMED_OPTION: key})
 
     async def columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:
         """Return the type of each column of a table.

@@ -4,17 +4,19 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.rows import Rows
 
 
 @operation(
     "sql.execute",
     Spec(
-        summary="Run a statement in its own transaction for each document.",
+        summary="Run a statement for each document.",
         fields={
             "statement": Field.text("SQL statement with `:name` placeholders."),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
@@ -54,6 +56,7 @@ class SqlExecute:
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
     default_output = "keep"
+    writes_batches = True
 
     def __init__(self, config: Config) -> None:
         self._statement = Statement(config)
@@ -68,10 +71,21 @@ class SqlExecute:
         """Return the number of changed rows, or 0 if the effect key was already claimed."""
         client.dialect.check_statement(self._statement.source)
         async with client.write_transaction(call) as connection:
-            if self._exactly_once and not await client.claim_effect_key(
-                connection, call.effect_key
-            ):
+            if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
             result = await client.dialect.run_statement(connection, self._statement, request.body)
             rows = max(result.rowcount, 0)
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
+
+    def prepare_rows(self, rows: Rows, context: StepContext) -> None:
+        """Have each document prepared by `prepare`."""
+
+    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
+        """Run the statement for several documents in one transaction."""
+        client.dialect.check_statement(self._statement.source)
+        async with writing.batch_transaction(
+            client, rows, call, table="", exactly_once=self._exactly_once
+        ) as (connection, new):
+            for values in new.values():
+                await client.dialect.run_statement(connection, self._statement, values)
+        return Reply()

@@ -1,14 +1,15 @@
 """The `sql.insert` operation, which inserts one or more rows per document atomically."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import groupby
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
+from molecule.connectors.sql.batches import effect_ledger, writing
+from molecule.connectors.sql.batches.tables import table_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_columns, check_identifier, check_table_name
 from molecule.connectors.sql.encoded_bytes import mark_bytes
@@ -16,14 +17,10 @@ from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
 from molecule.expression.expression import NOTHING
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.rows import Rows
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
-
-_VALUES_MAX: Final = 1_000
-"""The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
-building the statement blocks the event loop.
-"""
 
 
 @operation(
@@ -90,6 +87,7 @@ class SqlInsert:
             self._values = config.expressions("values")
         self._exactly_once = config.boolean("exactly_once")
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+        self.writes_batches = not self._returning
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""
@@ -108,21 +106,17 @@ class SqlInsert:
         is_list = isinstance(request.body, list)
         input_rows: list[dict[str, Any]] = request.body if is_list else [request.body]
         async with client.write_transaction(call) as connection:
-            if self._exactly_once and not await client.claim_effect_key(
-                connection, call.effect_key
-            ):
+            if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return await self._reply_for_repeat(client, connection, call)
+            if not self._returning:
+                count = len(input_rows)
+                await writing.insert_rows(
+                    client, connection, self._table, Rows.of_values(input_rows)
+                )
+                return Reply(({"rows": count, "repeated": False},), f"{count} rows")
             declared = await client.columns(connection, self._table)
             check_columns(self._returning, declared)
             rows = [client.convert_row(declared, row) for row in input_rows]
-            if not self._returning:
-                for names, batch in _batches(rows):
-                    target = table_clause(self._table, names)
-                    if connection.dialect.supports_multivalues_insert:
-                        await connection.execute(target.insert().values(batch))
-                    else:
-                        await connection.execute(target.insert(), batch)
-                return Reply(({"rows": len(rows), "repeated": False},), f"{len(rows)} rows")
             filled = await self._insert_returning(client, connection, rows)
             result = filled if is_list else filled[0]
             if self._exactly_once:
@@ -130,6 +124,18 @@ class SqlInsert:
                     client.dialect, connection, call.effect_key, result
                 )
         return Reply((result,), f"{len(rows)} rows")
+
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the rows that a batch of documents writes."""
+        return None if self._rows_expression else table_rows(rows, self._values, context)
+
+    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
+        """Insert the rows of several documents in one transaction."""
+        async with writing.batch_transaction(
+            client, rows, call, table=self._table, exactly_once=self._exactly_once
+        ) as (connection, new):
+            await writing.insert_rows(client, connection, self._table, new)
+        return Reply()
 
     async def _reply_for_repeat(
         self, client: Sql, connection: "AsyncConnection", call: CallContext
@@ -154,14 +160,3 @@ class SqlInsert:
                 {name: client.dialect.document_value(filled[name]) for name in self._returning}
             )
         return results
-
-
-def _batches(
-    rows: Sequence[dict[str, Any]],
-) -> Iterator[tuple[frozenset[str], list[dict[str, Any]]]]:
-    """Batch consecutive rows with the same columns, so omitted columns keep defaults."""
-    for names, group in groupby(rows, frozenset):
-        group_rows = list(group)
-        size = max(1, _VALUES_MAX // len(names))
-        for start in range(0, len(group_rows), size):
-            yield names, group_rows[start : start + size]

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.spec import Field
+from molecule.connectors.sql.batches.tables import table_rows
 from molecule.connectors.sql.dialects.base import (
     Dialect,
     check_identifier,
@@ -17,6 +18,7 @@ from molecule.connectors.sql.dialects.base import (
 from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
+from molecule.model.encoding.rows import Rows
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
@@ -70,6 +72,12 @@ class MatchedRow:
             else self._checked_row(value)
         )
 
+    def of_batch(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the full rows of a batch, or None if `full_rows` must check each document."""
+        if self._rows_expression is not None:
+            return None
+        return table_rows(rows, self._values, context, self.match)
+
     def _checked_row(self, value: Any) -> dict[str, Any]:
         row = as_row(value)
         self._check_match(row)
@@ -82,9 +90,9 @@ class MatchedRow:
         self._check_match(row)
         return {name: row[name] for name in self.match}
 
-    def describe(self, row: Mapping[str, Any], table: str | None = None) -> str:
+    def describe(self, row: Mapping[str, Any]) -> str:
         """Return the table name and the row's `match` values as a readable string."""
-        return " ".join((table or self.table, *(f"{name}={row[name]}" for name in self.match)))
+        return " ".join((self.table, *(f"{name}={row[name]}" for name in self.match)))
 
     def _evaluate(self, document: Document, context: StepContext) -> Any:
         if self._rows_expression is not None:

@@ -1,28 +1,21 @@
 """The `sql.upsert` operation, which updates existing rows and inserts missing ones."""
 
-import zlib
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import postgresql_bulk_upsert
-from molecule.connectors.sql.dialects.base import ColumnType, check_columns, split_table_name
-from molecule.connectors.sql.dialects.postgresql import Postgresql
-from molecule.connectors.sql.rows import MatchedRow, table_clause
+from molecule.connectors.sql.dialects.base import check_columns
+from molecule.connectors.sql.rows import MatchedRow
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.rows import Rows
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
-
-_LOCK_SLOTS: Final = 256
-"""The number of locks per table that rows are hashed to, which limits how many locks one
-transaction takes.
-"""
 
 
 @operation(
@@ -72,6 +65,7 @@ class SqlUpsert:
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
+    writes_batches = True
 
     def __init__(self, config: Config) -> None:
         self._row = MatchedRow(config)
@@ -92,51 +86,29 @@ class SqlUpsert:
             declared = await client.columns(connection, self._row.table)
             for row in rows:
                 check_columns(row, declared)
-            if self._exactly_once and not await client.claim_effect_key(
-                connection, call.effect_key
-            ):
+            if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(detail=f"{request.target}: already done")
-            locks = sorted({self._lock_name(row) for row in rows})
-            if is_list and isinstance(client.dialect, Postgresql):
-                await postgresql_bulk_upsert.lock_rows(connection, locks)
-                await postgresql_bulk_upsert.upsert_rows(
-                    connection, self._row.table, self._row.match, rows, declared
-                )
+            if is_list:
+                await self._upsert(client, connection, Rows.of_values(rows))
                 return Reply(detail=f"{len(rows)} rows")
-            for name in locks:
-                await client.dialect.lock_row(connection, name)
-            changed = [await self._write(client, connection, declared, row) for row in rows]
-        return Reply(
-            detail=f"{len(rows)} rows"
-            if is_list
-            else f"{request.target}: {changed[0] or 'inserted'}"
-        )
+            table, match = self._row.table, self._row.match
+            (lock,) = writing.lock_names(table, match, Rows.of_values(rows))
+            await client.dialect.lock_row(connection, lock)
+            converted = client.convert_row(declared, rows[0])
+            changed = await writing.upsert_row(connection, table, match, converted)
+        return Reply(detail=f"{request.target}: {changed or 'inserted'}")
 
-    def _lock_name(self, row: Mapping[str, Any]) -> str:
-        # Leave out the schema, so that writers exclude each other however they name the table.
-        _, table = split_table_name(self._row.table)
-        slot = zlib.crc32(self._row.describe(row, table).encode()) % _LOCK_SLOTS
-        return f"upsert {table} {slot}"
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the rows that a batch of documents writes."""
+        return self._row.of_batch(rows, context)
 
-    async def _write(
-        self,
-        client: Sql,
-        connection: "AsyncConnection",
-        declared: Mapping[str, ColumnType],
-        row: Mapping[str, Any],
-    ) -> int:
-        """Update the matching rows and return their number, or insert the row and return 0."""
-        from sqlalchemy import func, select
+    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
+        """Write the rows of several documents in one transaction."""
+        async with writing.batch_transaction(
+            client, rows, call, table=self._row.table, exactly_once=self._exactly_once
+        ) as (connection, new):
+            await self._upsert(client, connection, new)
+        return Reply()
 
-        columns = client.convert_row(declared, row)
-        match, target = self._row.match, table_clause(self._row.table, row)
-        where = [target.c[name] == columns[name] for name in match]
-        rest = {name: value for name, value in columns.items() if name not in match}
-        changed = await connection.execute(target.update().where(*where).values(rest or columns))
-        count = changed.rowcount
-        if count < 0:  # The server reported no count, as SQL Server does after SET NOCOUNT ON.
-            matching = select(func.count()).select_from(target).where(*where)
-            count = (await connection.execute(matching)).scalar_one()
-        if count == 0:
-            await connection.execute(target.insert().values(columns))
-        return count
+    async def _upsert(self, client: Sql, connection: "AsyncConnection", rows: Rows) -> None:
+        await writing.upsert_rows(client, connection, self._row.table, self._row.match, rows)

@@ -29,7 +29,8 @@ _PLAIN_ROWS_MAX: Final = 4_096
 _GROWTH: Final = 4
 _QUICK_US: Final = 400_000
 _SLOW_US: Final = 2_000_000
-_TIMEOUT_CODES: Final = frozenset({"timeout", "timed_out"})
+_SIZE_CODES: Final = frozenset({"timeout", "timed_out", "conflict"})
+"""The transient errors that a smaller request may avoid."""
 _TRANSIENT: Final = frozenset({ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN})
 
 
@@ -153,7 +154,7 @@ def on_single_finished(state: Batching) -> None:
 
 def should_retry(failure: Failure) -> bool:
     """Return whether a failed request of several documents is sent again as it is."""
-    return failure.error_class in _TRANSIENT and failure.code not in _TIMEOUT_CODES
+    return failure.error_class in _TRANSIENT and failure.code not in _SIZE_CODES
 
 
 def on_failed(frame: Effects, state: Batching, failure: Failure) -> None:
@@ -162,7 +163,7 @@ def on_failed(frame: Effects, state: Batching, failure: Failure) -> None:
     state.span = state.suspects = state.prefix = 0
     if failure.code == NO_BATCHES:
         state.is_refused = True
-    elif failure.code in _TIMEOUT_CODES:
+    elif failure.code in _SIZE_CODES:
         state.size = max(count // (2 * _GROWTH), 1)
     elif failure.error_class in _TRANSIENT:
         state.suspects = 1

@@ -213,6 +213,18 @@ class Mysql:
             return {}
         return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
 
+    async def can_roll_back(self, connection: "AsyncConnection", table: str) -> bool:
+        """Return whether a table is known to have transactions."""
+        from sqlalchemy import text
+
+        schema, name = split_table_name(table)
+        query = text(
+            "SELECT e.transactions FROM information_schema.tables t "
+            "JOIN information_schema.engines e ON e.engine = t.engine "
+            "WHERE t.table_schema = coalesce(:schema, database()) AND t.table_name = :name"
+        )
+        return (await connection.execute(query, {"schema": schema, "name": name})).scalar() == "YES"
+
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Take a named lock for the row, which need not exist. See `_release_locks`."""
         from sqlalchemy import text

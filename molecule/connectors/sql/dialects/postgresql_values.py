@@ -8,7 +8,7 @@ from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.encoding.exact_number import ExactNumber
 
-_INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
+INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
 _LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
 """The types that are written as lists of numbers, and how deeply those lists are nested."""
 
@@ -50,7 +50,7 @@ def quoted(text: str) -> str:
 
 def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     text = str(value)
-    if type_.name in _INTEGER_TYPES and isinstance(value, float | ExactNumber):
+    if type_.name in INTEGER_TYPES and isinstance(value, float | ExactNumber):
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"

@@ -1,0 +1,1 @@
+"""Write and read many rows at a time."""

@@ -1,0 +1,197 @@
+"""Record which documents `exactly_once` has written, with one key for up to 1,024 of them.
+
+The generated effect keys of sibling documents differ only in a number. A *group key* names a block
+of 1,024 numbers, and ends in a bitmap of those that one transaction wrote. Other documents get
+their own keys, as single writes do. Both kinds are rows of the effects table, and expire alike.
+
+Invariant: a document is written only if neither kind of key covers it, however the documents were
+divided into transactions by another attempt, a retry or a redrive.
+"""
+
+import hashlib
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.batches.contract import RowKeys
+from molecule.component.contract import CallContext
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
+from molecule.connectors.sql.dialects.mysql import Mysql
+from molecule.connectors.sql.dialects.postgresql import Postgresql
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_BLOCK: Final = 1_024
+_GROUP_MIN: Final = 16
+"""Fewer documents of a block get their own keys, which keeps the group keys of a step few."""
+_KEYS_PER_QUERY: Final = 1_000
+_NUMBERED: Final = re.compile(r"(.*[./])(0|[1-9][0-9]{0,14})((?:~[0-9]+)*)")
+_CREATION_KEY: Final = "molecule: table created"
+
+
+@dataclass(frozen=True, slots=True)
+class _Siblings:
+    """The rows whose keys differ only in a number: their indexes, and those numbers."""
+
+    start: str
+    indexes: Sequence[int]
+    numbers: Sequence[int]
+
+
+async def claim(client: Sql, connection: "AsyncConnection", call: CallContext) -> bool:
+    """Claim the effect key of a single write; return False if the document is already written."""
+    keys = call.row_keys
+    if keys is not None and keys.scope and (families := _families(keys)):
+        await _lock(client, connection, keys, call)
+        if await _covered(client, connection, keys, families):
+            return False
+    return await client.claim_effect_key(connection, call.effect_key)
+
+
+async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallContext) -> list[bool]:
+    """Claim the keys of a batch, and return for each row whether it still has to be written."""
+    keys = call.row_keys or RowKeys("")
+    count = len(keys.listed if keys.numbers is None else keys.numbers)
+    await _lock(client, connection, keys, call)
+    families = _families(keys) if keys.scope else []
+    done = await _covered(client, connection, keys, families)
+    if call.may_repeat or call.is_once or not keys.scope:
+        listed = keys.all()
+        seen = await _existing(client, connection, listed)
+        for index, key in enumerate(listed):
+            if key in seen:
+                done.add(index)
+            seen.add(key)
+    new_keys, grouped = _group_keys(families, done)
+    if len(grouped) + len(done) < count:
+        new_keys += [
+            key for at, key in enumerate(keys.all()) if at not in done and at not in grouped
+        ]
+    await _insert(client, connection, new_keys)
+    return [index not in done for index in range(count)] if done else [True] * count
+
+
+async def _lock(
+    client: Sql, connection: "AsyncConnection", keys: RowKeys, call: CallContext
+) -> None:
+    """Exclude other attempts of the step until the commit, and make sure that the table exists."""
+    if not await client.dialect.read_columns(connection, EFFECTS_TABLE):
+        await client.dialect.claim_effect_key(connection, _CREATION_KEY)
+    if keys.scope:
+        await client.dialect.lock_row(connection, f"effects {keys.scope}")
+        # An attempt that lost its lease while it waited must not rely on being the first.
+        call.before_send()
+
+
+def _families(keys: RowKeys) -> list[_Siblings]:
+    if keys.numbers is not None:
+        start = _siblings_start(keys, keys.head, keys.tail)
+        return [_Siblings(start, range(len(keys.numbers)), keys.numbers)]
+    found: dict[tuple[str, str], list[tuple[int, int]]] = defaultdict(list)
+    for index, key in enumerate(keys.listed):
+        if parts := _NUMBERED.fullmatch(key):
+            found[parts[1], parts[3]].append((index, int(parts[2])))
+    return [
+        _Siblings(_siblings_start(keys, *ends), *zip(*members, strict=True))
+        for ends, members in found.items()
+    ]
+
+
+def _step_start(keys: RowKeys) -> str:
+    # Only letters and digits follow the execution id, so every collation sorts these keys alike.
+    return f"{keys.scope.partition('/')[0]}/0{_digest(keys.scope)}"
+
+
+def _siblings_start(keys: RowKeys, head: str, tail: str) -> str:
+    return _step_start(keys) + _digest(f"{head}\0{tail}")
+
+
+def _digest(text: str) -> str:
+    return f"{int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]):020}"
+
+
+def _block_start(start: str, block: int) -> str:
+    return f"{start}{block:012}"
+
+
+async def _covered(
+    client: Sql, connection: "AsyncConnection", keys: RowKeys, families: Sequence[_Siblings]
+) -> set[int]:
+    """Return the indexes of the rows that a group key covers."""
+    if not families:
+        return set()
+    low = high = _step_start(keys)
+    if len(families) == 1:
+        low = _block_start(families[0].start, min(families[0].numbers) // _BLOCK)
+        high = _block_start(families[0].start, max(families[0].numbers) // _BLOCK)
+    table = _table()
+    key = table.c.effect_key
+    query = table.select().where(key > _bound(client, low), key < _bound(client, f"{high}z"))
+    bitmaps: dict[str, int] = defaultdict(int)
+    for stored in map(_text, (await connection.execute(query)).scalars()):
+        start, _, bitmap = stored.rpartition("x")
+        if stored.startswith(_step_start(keys)):
+            bitmaps[start] |= int(bitmap, 16)
+    return {
+        index
+        for family in (families if bitmaps else ())
+        for index, number in zip(family.indexes, family.numbers, strict=True)
+        if bitmaps.get(_block_start(family.start, number // _BLOCK), 0) >> number % _BLOCK & 1
+    }
+
+
+def _group_keys(families: Iterable[_Siblings], done: set[int]) -> tuple[list[str], set[int]]:
+    """Return the group keys for the rows that are not done, and the indexes that they cover."""
+    keys: list[str] = []
+    grouped: set[int] = set()
+    for family in families:
+        blocks: dict[int, dict[int, int]] = defaultdict(dict)
+        for index, number in zip(family.indexes, family.numbers, strict=True):
+            if index not in done:
+                blocks[number // _BLOCK][index] = 1 << number % _BLOCK
+        for block, bits in blocks.items():
+            if len(bits) >= _GROUP_MIN:
+                keys.append(f"{_block_start(family.start, block)}x{sum(set(bits.values())):x}")
+                grouped.update(bits)
+    return keys, grouped
+
+
+async def _existing(client: Sql, connection: "AsyncConnection", keys: Sequence[str]) -> set[str]:
+    from sqlalchemy import text
+
+    if isinstance(client.dialect, Postgresql):
+        query = f"SELECT effect_key FROM {EFFECTS_TABLE} WHERE effect_key = ANY(:keys)"  # noqa: S608 - a constant
+        return set((await connection.execute(text(query), {"keys": list(keys)})).scalars())
+    found: set[str] = set()
+    table = _table()
+    for start in range(0, len(keys), _KEYS_PER_QUERY):
+        wanted = [_bound(client, key) for key in keys[start : start + _KEYS_PER_QUERY]]
+        result = await connection.execute(table.select().where(table.c.effect_key.in_(wanted)))
+        found.update(map(_text, result.scalars()))
+    return found
+
+
+async def _insert(client: Sql, connection: "AsyncConnection", keys: Sequence[str]) -> None:
+    """Insert new keys. If another execution has just claimed one, the batch fails on its data."""
+    if keys:
+        rows = [{"effect_key": _bound(client, key)} for key in keys]
+        await connection.execute(_table().insert(), rows)
+        await client.record_claims(connection, keys)
+
+
+def _table() -> Any:
+    from sqlalchemy import column, table
+
+    return table(EFFECTS_TABLE, column("effect_key"))
+
+
+def _bound(client: Sql, key: str) -> str | bytes:
+    return key.encode() if isinstance(client.dialect, Mysql) else key
+
+
+def _text(stored: str | bytes) -> str:
+    return stored.decode(errors="replace") if isinstance(stored, bytes) else stored
