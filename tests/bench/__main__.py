@@ -197,6 +197,9 @@ def _parse_arguments() -> argparse.Namespace:
         parser.error("--job, --rows, --nodes and --without-peer need --peer dlt")
     if arguments.rows and min(arguments.rows) < bulk.WARM_UP_ROWS:
         parser.error(f"--rows must be at least {bulk.WARM_UP_ROWS}")
+    for job in bulk_jobs.JOBS:
+        if set(arguments.job or ()) == {job.process} and not job.allows(max(arguments.rows or [0])):
+            parser.error(f"--rows must be at most {job.rows_max:,} for {job.process}")
     if arguments.runs is not None and arguments.runs < 1:
         parser.error("--runs must be at least 1")
     if arguments.plot and (arguments.peer or growth.NAME not in (arguments.only or _ALL)):

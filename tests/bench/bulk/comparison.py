@@ -64,10 +64,14 @@ class Comparison:
                         await run_verified(systems[name], job, testbed)
             for rows in plan.sizes:
                 self._log(f"generating {rows:,} rows")
-                await testbed.generate(plan.jobs, rows)
+                jobs = [job for job in plan.jobs if job.allows(rows)]
+                for job in plan.jobs:
+                    if job not in jobs:
+                        self._log(f"skipping {job.name}, which allows {job.rows_max:,} rows")
+                await testbed.generate(jobs, rows)
                 for number in range(1, plan.pairs + 1):
                     self._log(f"pair {number}, load average {machine.load_average()}")
-                    for job in plan.jobs:
+                    for job in jobs:
                         names = plan.systems(job)
                         for name in names if number % 2 else reversed(names):
                             timing = await run_verified(systems[name], job, testbed)
@@ -94,7 +98,12 @@ class Comparison:
 
     def results(self) -> list[dict[str, Any]]:
         """Return the times, ratios and memory of each size and job, as JSON objects."""
-        return [self._result(job, rows) for rows in self._sizes for job in self._plan.jobs]
+        return [
+            self._result(job, rows)
+            for rows in self._sizes
+            for job in self._plan.jobs
+            if job.allows(rows)
+        ]
 
     def _result(self, job: Job, rows: int) -> dict[str, Any]:
         times = {
@@ -127,7 +136,7 @@ async def run_verified(system: System, job: Job, testbed: Testbed) -> Timing:
     await testbed.reset(job, system.schema(job))
     before = testbed.database_cpu_s()
     timing = await system.run(job)
-    timing.cpu_s["database"] = testbed.database_cpu_s() - before
+    timing.cpu_s["database"] = max(0.0, testbed.database_cpu_s() - before)
     await testbed.verify(job, system.schema(job), system.name)
     return timing
 

@@ -32,6 +32,11 @@ class Job:
     """The view that holds the target's rows before the job."""
     three_nodes: float | None = None
     """The goal for the time on three nodes divided by the time on one."""
+    rows_max: int | None = None
+    """The size above which the job is skipped, because its process file sets a limit."""
+
+    def allows(self, rows: int) -> bool:
+        return self.rows_max is None or rows <= self.rows_max
 
 
 JOBS: Final = (
@@ -92,6 +97,7 @@ JOBS: Final = (
         columns=ORDERS,
         peers={"dlt": 1.0},
         table="orders",
+        rows_max=10_000_000,
     ),
     Job(
         name="xml-conversion",
