@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.cluster.cluster import Cluster
-from tests.patterns import customers_both_ways, nightly_flights, price_and_stock
+from tests.patterns import customers_both_ways, nightly_flights, price_and_stock, warehouse_load
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -78,4 +78,13 @@ async def test_customers_become_the_same_on_both_sides_though_the_node_that_matc
             assert systems.crm.sent["PUT", "8"] == 0
             assert await systems.add_rejected_customer(cluster, people) == "http_422"
             await systems.wait_for(people)
+    await cluster.conserved()
+
+
+async def test_a_load_writes_each_row_once_though_its_node_dies(cluster: Cluster) -> None:
+    async with warehouse_load.external_systems(rows_each=40_000, bad_each=4) as systems:
+        await cluster.deployed(systems.files("warehouse"), "warehouse")
+        log: list[str] = []
+        await warehouse_load.run_scenario(cluster, systems, log.append, "warehouse")
+        assert log[-1] == "both checksums match 79,992 rows, each written once; 8 dead letters"
     await cluster.conserved()

@@ -27,6 +27,7 @@ from tests.patterns import (
     hybrid,
     nightly_flights,
     price_and_stock,
+    warehouse_load,
 )
 from tests.patterns.hybrid import scenario as hybrid_scenario
 from tools import install_servers
@@ -37,6 +38,7 @@ RUNNABLE_PATTERNS: Final = {
         price_and_stock,
         customers_both_ways,
         nightly_flights,
+        warehouse_load,
         crm_to_erp,
         hl7_to_fhir,
         hybrid,

@@ -1,0 +1,19 @@
+molecule: 1
+process: load-shop-sales
+description: Copy the web shop's new and changed orders into the warehouse.
+owner: data@example.com
+trigger: {type: schedule, cron: "0 2 * * *", zone: UTC}
+options: {overlap: queue, timeout: 2h}
+steps:
+  - {id: read, type: sql.query, connection: shop, statement: SELECT * FROM orders, timeout: 30m}
+  - id: row
+    type: map
+    to: {id: id, channel: '"shop"', customer: customer, pieces: pieces, total: total, day: day}
+  - id: keep
+    type: sql.upsert
+    connection: warehouse
+    table: sales
+    match: [id]
+    exactly_once: true
+    timeout: 1m
+    on_error: dead_letter

@@ -1,0 +1,26 @@
+molecule: 1
+process: load-store-sales
+description: Load the stores' nightly CSV file into the warehouse.
+owner: data@example.com
+trigger: {type: schedule, cron: "0 1 * * *", zone: UTC}
+options: {overlap: queue, timeout: 2h}
+steps:
+  - {id: read, type: file.read, connection: files, path: store-sales.csv, format: csv, timeout: 30m}
+  - id: row
+    type: map
+    to:
+      id: sale
+      channel: '"store"'
+      customer: customer
+      pieces: quantity
+      total: $round_half_up($mul(quantity, price), 2)
+      day: day
+    on_error: dead_letter
+  - id: keep
+    type: sql.upsert
+    connection: warehouse
+    table: sales
+    match: [id]
+    exactly_once: true
+    timeout: 1m
+    on_error: dead_letter

@@ -1,0 +1,12 @@
+process: load-store-sales
+cases:
+  - name: a row with an unreadable price is set aside, and the other is written
+    answers:
+      read:
+        - - {sale: "1", customer: Zoë, quantity: "3", price: "19.995", day: "2026-03-01"}
+          - {sale: "2", customer: Ada, quantity: "1", price: "n/a", day: "2026-03-01"}
+    expect:
+      effects:
+        - step: keep
+          sent: {id: "1", channel: store, customer: Zoë, pieces: "3", total: "59.99", day: "2026-03-01"}
+      dead_letters: [{step: row, code: data}]
