@@ -9,7 +9,6 @@ import pytest
 import pytest_asyncio
 
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import postgresql_bulk_upsert
 from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -85,10 +84,7 @@ async def test_rows_are_changed_where_they_are_and_inserted_where_they_are_not(
     assert kept["flight"] == "UA2"
 
 
-async def test_of_rows_that_match_each_other_the_last_one_stays(
-    client: Sql, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(postgresql_bulk_upsert, "_ROWS_MAX", 3)
+async def test_of_rows_that_match_each_other_the_last_one_stays(client: Sql) -> None:
     rows = [{"flight": f"UA{n % 2}", "minutes": n} for n in range(8)]
     rows.append({"flight": "UA1", "ok": True})  # other columns: the minutes stay
 
