@@ -37,3 +37,12 @@ class Evaluated:
     """The result for each row. It is `NOTHING` for a row that failed."""
     errors: dict[int, StepError]
     """The error of each row that failed, by its index."""
+
+
+def rows_at(rows: Columns, indexes: list[int]) -> list[Any]:
+    """Return the whole values of some rows, without building those of the other rows."""
+    if rows.names is None or len(indexes) == len(rows):
+        values = rows.values()
+        return [values[index] for index in indexes]
+    columns = {name: rows.column(name) for name in rows.names}
+    return [{name: column[index] for name, column in columns.items()} for index in indexes]

@@ -7,13 +7,14 @@ number of decimal places.
 """
 
 import re
-from decimal import Context, Decimal
-from fractions import Fraction
+from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import Any, Final
 
 from molecule.expression import long_numbers
 from molecule.expression.custom_function import Function, function_error, reject_argument
 
+PLAIN_DECIMAL: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?")
+"""Matches a decimal string without an exponent, which has no more digits than characters."""
 _DECIMAL_STRING: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]{1,3})?")
 _EXPONENT_LENGTH: Final = 6
 _EXACT_MAX: Final = 2**53
@@ -32,11 +33,21 @@ def functions(digits_max: int) -> tuple[Function, ...]:
     )
 
 
+def divide_half_up(dividend: Decimal, divisor: Decimal, places: int) -> Decimal:
+    """Return the quotient with `places` decimal places, rounding ties away from zero."""
+    top, top_scale = dividend.as_integer_ratio()
+    bottom, bottom_scale = divisor.as_integer_ratio()
+    numerator, denominator = abs(top) * bottom_scale * 10**places, abs(bottom) * top_scale
+    units = (2 * numerator + denominator) // (2 * denominator)
+    sign = "-" if (top < 0) != (bottom < 0) else ""
+    return Decimal(f"{sign}{units}e-{places}")
+
+
 class _DecimalFunctions:
     def __init__(self, digits_max: int) -> None:
         self._digits_max = digits_max
         # Precise enough for any sum or product of two accepted numbers.
-        self._exact = Context(prec=4 * digits_max)
+        self._exact = Context(prec=4 * digits_max, rounding=ROUND_HALF_UP)
 
     def decimal(self, value: Any) -> str:
         return self._format("decimal", self._parse_argument("decimal", 1, value))
@@ -66,14 +77,17 @@ class _DecimalFunctions:
         )
         if not divisor:
             raise function_error("$div: division by zero")
-        exact = Fraction(dividend) / Fraction(divisor)
-        return self._round("div", exact, self._parse_places("div", 3, places))
+        quotient = divide_half_up(dividend, divisor, self._parse_places("div", 3, places))
+        return self._format("div", quotient)
 
     def round_half_up(self, value: Any, places: Any) -> str:
-        exact = Fraction(self._parse_argument("round_half_up", 1, value))
-        return self._round("round_half_up", exact, self._parse_places("round_half_up", 2, places))
+        exact = self._parse_argument("round_half_up", 1, value)
+        unit = Decimal((0, (1,), -self._parse_places("round_half_up", 2, places)))
+        return self._format("round_half_up", self._exact.quantize(exact, unit))
 
     def _parse_argument(self, name: str, position: int, value: Any) -> Decimal:
+        if type(value) is str and len(value) <= self._digits_max and PLAIN_DECIMAL.fullmatch(value):
+            return Decimal(value)
         if isinstance(value, bool):
             reject_argument(name, position, "a number or a decimal string", value)
         value = long_numbers.original(value)
@@ -89,7 +103,7 @@ class _DecimalFunctions:
         if not _DECIMAL_STRING.fullmatch(value):
             reject_argument(name, position, "a number or a decimal string", value)
         result = Decimal(value)
-        self._format(name, result)
+        self._check_length(name, result)
         return result
 
     def _parse_places(self, name: str, position: int, value: Any) -> int:
@@ -100,21 +114,18 @@ class _DecimalFunctions:
             reject_argument(name, position, f"an integer from 0 to {self._digits_max}", value)
         return int(value)
 
-    def _round(self, name: str, exact: Fraction, places: int) -> str:
-        scaled = abs(exact) * 10**places
-        # Add half a unit and truncate, which rounds ties away from zero.
-        units = (2 * scaled.numerator + scaled.denominator) // (2 * scaled.denominator)
-        sign = int(exact < 0)
-        return self._format(name, Decimal((sign, tuple(map(int, str(units))), -places)))
-
     def _format(self, name: str, value: Decimal) -> str:
-        if value.is_zero():
-            value = value.copy_abs()
+        text = format(value or value.copy_abs(), "f")
+        # Only zero is written with fewer characters than it has digits.
+        if len(text) > self._digits_max or not value:
+            self._check_length(name, value)
+        return text
+
+    def _check_length(self, name: str, value: Decimal) -> None:
         _, digits, exponent = value.as_tuple()
         places = max(-int(exponent), 0)
         if max(len(digits) + max(int(exponent), 0), places) > self._digits_max:
             raise self._too_long(name)
-        return format(value, "f")
 
     def _too_long(self, name: str) -> Exception:
         limit = f"{self._digits_max} digits (expression_digits_max)"

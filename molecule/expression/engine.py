@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from molecule.config import Limits
 
 if TYPE_CHECKING:
+    from molecule.expression.compiled.program import CompiledProgram
     from molecule.expression.custom_function import Function
 
 
@@ -115,6 +116,10 @@ class Engine(Protocol):
 
     def compile(self, source: str) -> Program:
         """Compile `source`. Raises `ExpressionError` for invalid syntax or an unknown variable."""
+        ...
+
+    def to_python(self, program: Program) -> "CompiledProgram | None":
+        """Return the lazily compiled form of a program, or None if this engine only interprets."""
         ...
 
     def is_defined(self, name: str) -> bool:

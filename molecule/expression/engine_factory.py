@@ -2,6 +2,7 @@
 
 from molecule.config import Limits
 from molecule.expression import decimal_functions, list_functions, time_functions, value_functions
+from molecule.expression.compiled.program import PythonCompiler
 from molecule.expression.engine import Compiler, CpuClock, Engine, EvaluationLimits
 from molecule.expression.library import Library
 from molecule.model.errors import InvalidConfig
@@ -21,10 +22,12 @@ def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None
         *(list_functions.overrides() if name == "jlens" else ()),
         *(value_functions.lossless_overrides() if name == "jlens" else ()),
     )
-    return Library(
-        _compiler(name, EvaluationLimits.from_limits(limits), worked_s),
-        {function.name: function for function in functions},
+    bounds = EvaluationLimits.from_limits(limits)
+    by_name = {function.name: function for function in functions}
+    python = (
+        PythonCompiler(by_name, bounds, limits.expression_digits_max) if name == "jlens" else None
     )
+    return Library(_compiler(name, bounds, worked_s), by_name, python)
 
 
 def _compiler(name: str, bounds: EvaluationLimits, worked_s: CpuClock | None) -> Compiler:

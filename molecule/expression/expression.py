@@ -5,6 +5,7 @@ evaluation has resource limits and a fixed instant and seed. Every failure is a 
 data or limit whose message includes the expression.
 """
 
+import dataclasses
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn
@@ -12,10 +13,13 @@ from typing import Any, Final, NoReturn
 import orjson
 
 from molecule.expression import long_numbers
-from molecule.expression.columns import Columns, Evaluated
+from molecule.expression.columns import Columns, Evaluated, rows_at
+from molecule.expression.compiled.program import CompiledProgram
+from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine, ExpressionError, Program
 from molecule.expression.json_text import to_text
 from molecule.expression.names import Names
+from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
@@ -24,21 +28,8 @@ from molecule.model.errors import StepError
 _PREVIEW_LENGTH: Final = 120
 
 
-class _Nothing:
-    """The type of `NOTHING`."""
-
-    def __repr__(self) -> str:
-        return "NOTHING"
-
-    def __bool__(self) -> bool:
-        return False
-
-
 TIMEOUT: Final = "expression_timeout"
 """The error code for an expression that exceeded its time or step limit."""
-
-NOTHING: Final = _Nothing()
-"""The result of an expression that matches nothing. It differs from null, false and ""."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +38,7 @@ class Expression:
 
     program: Program
     field: str
+    compiled: CompiledProgram | None = dataclasses.field(default=None, kw_only=True, compare=False)
 
     @property
     def source(self) -> str:
@@ -59,6 +51,13 @@ class Expression:
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Evaluate against a plain value, such as a table row. Raises `StepError`."""
+        if self.compiled is not None:
+            result = self.compiled.run_if_hot(value, properties, names)
+            if result is not DECLINED:
+                return result
+        return self._interpret(value, properties, names)
+
+    def _interpret(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         try:
             return _run(self.program, value, properties, names)
         except ExpressionError as fault:
@@ -66,22 +65,36 @@ class Expression:
 
     @property
     def copied_field(self) -> str | None:
-        """The field's name, if the expression is only a top-level field such as `order_id`."""
-        return None
+        """The field's name, if the expression is only a top-level field such as `order_id`.
+
+        The result can still differ from the field's value: 2.0 becomes 2, bytes become base64, and
+        an object's keys are sorted.
+        """
+        return None if self.compiled is None else self.compiled.copied_field
 
     @property
     def is_constant(self) -> bool:
         """True if the expression certainly does not read the document. It may read variables."""
-        return False
+        return self.compiled is not None and self.compiled.is_constant
 
     def over(self, rows: Columns, properties: Mapping[str, Any], names: Names) -> Evaluated:
-        """Evaluate against each row of a batch, with the same results and errors as `of`."""
-        result = Evaluated([NOTHING] * len(rows), {})
-        for index, row in enumerate(rows.values()):
+        """Evaluate against each row of a batch, with the same results and errors as `of`.
+
+        Unlike `of`, this does not validate the whole row. A row that is not JSON, or is nested too
+        deeply, may succeed if the offending part is not in the result.
+        """
+        if self.compiled is None:
+            values, declined = [NOTHING] * len(rows), list(range(len(rows)))
+        else:
+            values, declined = self.compiled.run_over(rows, properties, names)
+        if not declined:
+            return Evaluated(values, {})
+        result = Evaluated(list(values), {})
+        for index, row in zip(declined, rows_at(rows, declined), strict=True):
             try:
-                result.values[index] = self.of(row, properties, names)
+                result.values[index] = self._interpret(row, properties, names)
             except StepError as error:
-                result.errors[index] = error
+                result.values[index], result.errors[index] = NOTHING, error
         return result
 
     def condition_over(
@@ -139,6 +152,8 @@ class Expressions:
 
     items: Mapping[str, Expression]
     together: Program | None
+    compiled: CompiledProgram | None = field(default=None, compare=False)
+    """The Python form of `together`, or None."""
     has_lists: bool = field(init=False)
     """True if any name ends in `[]`."""
 
@@ -168,6 +183,10 @@ class Expressions:
         # it.
         if self.together is None or isinstance(value, list):
             return None
+        if self.compiled is not None:
+            compiled: dict[str, Any] = self.compiled.run_if_hot(value, properties, names)
+            if compiled is not DECLINED:
+                return compiled
         try:
             results = _run(self.together, value, properties, names)
         except ExpressionError:
@@ -188,6 +207,9 @@ class Nested(Expression):
         """
         return self.inside.of(value, properties, names)
 
+    def _interpret(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
+        return self.inside.of(value, properties, names)
+
 
 def compile_one(source: str, engine: Engine, *, field: str = "") -> Expression:
     """Compile one expression.
@@ -195,7 +217,8 @@ def compile_one(source: str, engine: Engine, *, field: str = "") -> Expression:
     Raises `ExpressionError`, with the position in `source`, for invalid syntax or an unknown
     variable.
     """
-    return Expression(engine.compile(source), field)
+    program = engine.compile(source)
+    return Expression(program, field, compiled=engine.to_python(program))
 
 
 def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
@@ -204,9 +227,10 @@ def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
         return Expressions(items, None)
     parts = (f"{orjson.dumps(name).decode()}: ({item.source}\n)" for name, item in items.items())
     try:
-        return Expressions(items, engine.compile("{" + ", ".join(parts) + "}"))
+        program = engine.compile("{" + ", ".join(parts) + "}")
     except ExpressionError:  # Too long or too deep when combined, so evaluate them one by one.
         return Expressions(items, None)
+    return Expressions(items, program, engine.to_python(program))
 
 
 def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Nested:
@@ -220,7 +244,7 @@ def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Ne
         key = orjson.dumps(name.removesuffix("[]")).decode()
         parts.append(f"{key}: {call}(({item.source}\n))")
     program = engine.compile("{" + ", ".join(parts) + "}")
-    return Nested(program, field, together(items, engine))
+    return Nested(program, field, together(items, engine), compiled=engine.to_python(program))
 
 
 def data_error(message: str, *, field: str = "") -> StepError:

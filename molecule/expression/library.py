@@ -15,6 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.expression import precision_checks, tokenizer
+from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
 from molecule.expression.custom_function import Function, describe_arity
 from molecule.expression.engine import Compiler, ExpressionError, Program
 from molecule.expression.names import BOUND
@@ -49,6 +50,7 @@ class Library:
 
     compiler: Compiler
     functions: Mapping[str, Function]
+    python: PythonCompiler | None = None
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
 
@@ -60,9 +62,14 @@ class Library:
 
     def with_functions(self, functions: Iterable[Function]) -> "Library":
         """Return a new engine with these additional functions and no recorded usage."""
-        return Library(
-            self.compiler, {**self.functions, **{function.name: function for function in functions}}
-        )
+        added = {function.name: function for function in functions}
+        # Compiled code has the built-in functions fixed, so it cannot follow an override.
+        python = None if any(map(self.is_defined, added)) else self.python
+        return Library(self.compiler, {**self.functions, **added}, python)
+
+    def to_python(self, program: Program) -> CompiledProgram | None:
+        """Return the lazily compiled form of a program, or None if this engine only interprets."""
+        return None if self.python is None else CompiledProgram(program, self.python)
 
     def compile(self, source: str) -> Program:
         """Compile `source` and link the functions it calls. Raises `ExpressionError`."""

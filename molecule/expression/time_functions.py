@@ -129,18 +129,18 @@ def _instant(value: Any, zone: Any = None, picture: Any = None) -> str:
 
 
 def _local_date(value: Any, zone: Any) -> str:
-    return _to_local_time("local_date", value, zone).date().isoformat()
+    return to_local_time("local_date", value, zone).date().isoformat()
 
 
 def _utc_offset(value: Any, zone: Any) -> str:
-    return _offset_text(_offset(_to_local_time("utc_offset", value, zone)), ":")
+    return _offset_text(_offset(to_local_time("utc_offset", value, zone)), ":")
 
 
 def _millis_and_offset(value: Any, picture: Any, zone: Any) -> dict[str, Any]:
     """Return the milliseconds and offset that `$fromMillis` needs to format a time in `zone`."""
     if not isinstance(picture, str):
         reject_argument("format_time", 2, "a picture string such as [Y0001]-[M01]-[D01]", picture)
-    local = _to_local_time("format_time", value, zone)
+    local = to_local_time("format_time", value, zone)
     offset = _offset(local)
     ms = (local - _EPOCH) // _MILLISECOND
     if offset % timedelta(minutes=1):  # Local mean time, before the zone had a standard time.
@@ -166,7 +166,8 @@ def _place_west(ms: float, picture: str | None, offset: str) -> dict[str, Any]:
     return {"ms": ms - 2 * minutes * 60_000, "picture": marked, "offset": f"+{offset[1:]}"}
 
 
-def _to_local_time(name: str, value: Any, zone: Any) -> datetime:
+def to_local_time(name: str, value: Any, zone: Any) -> datetime:
+    """Convert an instant to a zone's time. Raises `ExpressionError` for the function `name`."""
     time_zone = _parse_zone(name, zone, place=3 if name == "format_time" else 2)
     try:
         return _parse_instant(name, value, None).astimezone(time_zone)

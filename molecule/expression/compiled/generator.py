@@ -1,0 +1,309 @@
+"""Generate Python functions from a syntax tree.
+
+Each path in the tree is an input, which is read before the expression is evaluated. For a batch,
+the types in each input column are known, and the generated code omits needless type checks.
+
+Invariant: the generated source contains only this module's own strings and numbered names. Field
+names and literals reach it as entries of its namespace, so a user's text never becomes code.
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any, Final
+
+from molecule.expression.compiled import operators
+from molecule.expression.compiled.decimals import Decimals
+from molecule.expression.compiled.functions import Signature
+from molecule.expression.compiled.syntax import DOCUMENT, Literal, Node, Object, Operation, Path
+from molecule.expression.compiled.values import (
+    BOOLEAN,
+    EMPTY,
+    LIST,
+    MISSING,
+    NUMBER,
+    OBJECT,
+    SCALAR,
+    STRING,
+    Reader,
+    Types,
+    Unsupported,
+    number,
+    step,
+)
+from molecule.expression.engine import ExpressionError
+from molecule.expression.nothing import NOTHING, Nothing
+
+DECLINING_ERRORS: Final = (Unsupported, ArithmeticError, ExpressionError)
+"""The errors after which the interpreter evaluates the row."""
+
+_DECIMAL_ARGUMENTS: Final = {
+    "$decimal": 1,
+    "$add": 2,
+    "$sub": 2,
+    "$mul": 2,
+    "$div": 3,
+    "$round_half_up": 2,
+}
+_SHALLOW_OPERATIONS: Final = frozenset({"$count", "$exists", "=", "!="})
+
+
+@dataclass(frozen=True, slots=True)
+class Input:
+    """A path that an expression reads."""
+
+    path: Path
+    is_shallow: bool
+    """True if an object or a list need not be normalized, because it is not part of the result."""
+
+
+def find_inputs(node: Node, *, is_shallow: bool = False) -> dict[Input, None]:
+    """Return the distinct inputs of a tree as the keys of a dictionary, in source order."""
+    if isinstance(node, Literal):
+        return {}
+    if isinstance(node, Path):
+        return {Input(node, is_shallow): None}
+    is_shallow = isinstance(node, Operation) and node.name in _SHALLOW_OPERATIONS
+    return {
+        item: None for child in node.operands for item in find_inputs(child, is_shallow=is_shallow)
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class _Code:
+    """A Python expression that can be an operand as it is, and the types that it can return."""
+
+    text: str
+    types: Types
+
+
+class Generator:
+    """Generates one function. Raises `Unsupported` if the tree is outside the subset."""
+
+    def __init__(
+        self,
+        functions: Mapping[str, Signature],
+        decimals: Decimals,
+        reader: Reader,
+        inputs: Mapping[Input, Types],
+    ) -> None:
+        self._functions, self._decimals, self._reader = functions, decimals, reader
+        self._inputs = {
+            item: _Code(f"input_{at}", types) for at, (item, types) in enumerate(inputs.items())
+        }
+        self._namespace: dict[str, Any] = {
+            "__builtins__": {"type": type, "len": len, "zip": zip, "str": str, "dict": dict},
+            "NOTHING": NOTHING,
+            "DECLINING_ERRORS": DECLINING_ERRORS,
+            "decline": operators.decline,
+            "step": step,
+        }
+        self._temporaries = 0
+
+    def for_document(self, tree: Node) -> Callable[..., Any]:
+        """Return `f(document, *variable_inputs)`, for a document that passed `require_readable`."""
+        parameters, lines = ["document"], []
+        for item, code in self._inputs.items():
+            name = code.text
+            if item.path.root != DOCUMENT:
+                parameters.append(name)
+                continue
+            lines.append(f"{name} = document")
+            for key in item.path.steps:
+                constant = self._constant(key)
+                general = f"step({name}, {constant})"
+                direct = f"{name}.get({constant}, NOTHING) if type({name}) is dict else "
+                lines.append(f"{name} = {direct if type(key) is str else ''}{general}")
+            read = self._reader.shallow if item.is_shallow else self._reader.normalized
+            length_max = self._constant(self._reader.length_max)
+            lines.append(f"if type({name}) is not str or len({name}) > {length_max}:")
+            lines.append(f"    {name} = {self._call(read, name)}")
+        return self._define(parameters, [*lines, f"return {self._value(tree).text}"])
+
+    def for_columns(self, tree: Node) -> Callable[..., tuple[list[Any], list[int]]]:
+        """Return `f(*input_columns)`, which returns the results and the declined rows' indexes."""
+        names = ", ".join(code.text for code in self._inputs.values())
+        source = "columns[0]" if len(self._inputs) == 1 else "zip(*columns)"
+        lines = [
+            "results, declined = [], []",
+            f"for {names} in {source}:",
+            "    try:",
+            f"        results.append({self._value(tree).text})",
+            "    except DECLINING_ERRORS:",
+            "        declined.append(len(results))",
+            "        results.append(NOTHING)",
+            "return results, declined",
+        ]
+        return self._define(["*columns"], lines)
+
+    def _define(self, parameters: list[str], lines: list[str]) -> Callable[..., Any]:
+        source = "\n    ".join([f"def evaluate({', '.join(parameters)}):", *lines])
+        try:
+            code = compile(source, "<expression>", "exec")
+        except (SyntaxError, RecursionError, MemoryError):  # Nested too deeply for Python.
+            raise Unsupported from None
+        exec(code, self._namespace)  # noqa: S102 - see the module's invariant
+        function: Callable[..., Any] = self._namespace["evaluate"]
+        return function
+
+    def _constant(self, value: Any) -> str:
+        name = f"constant_{len(self._namespace)}"
+        self._namespace[name] = value
+        return name
+
+    def _call(self, function: Callable[..., Any], *arguments: str) -> str:
+        return f"{self._constant(function)}({', '.join(arguments)})"
+
+    def _saved(self, code: _Code) -> tuple[str, str]:
+        """Return code that evaluates and saves a value, and the name that has it afterwards."""
+        if code.text.isidentifier():
+            return code.text, code.text
+        self._temporaries += 1
+        name = f"saved_{self._temporaries}"
+        return f"({name} := {code.text})", name
+
+    def _checked(self, code: _Code, types: Types) -> str:
+        if code.types <= types:
+            return code.text
+        first, name = self._saved(code)
+        return f"({name} if type({first}) in {self._constant(types)} else decline())"
+
+    def _truth(self, code: _Code) -> str:
+        """Return code whose truth in Python is the value's truth in JSONata."""
+        return self._call(operators.is_truthy, code.text) if list in code.types else code.text
+
+    def _value(self, node: Node, *, is_shallow: bool = False) -> _Code:
+        if isinstance(node, Literal):
+            if type(node.value) is str and len(node.value) > self._reader.length_max:
+                raise Unsupported
+            return _Code(self._constant(node.value), frozenset({type(node.value)}))
+        if isinstance(node, Path):
+            return self._inputs[Input(node, is_shallow)]
+        if isinstance(node, Object):
+            return self._object(node)
+        if node.name in _DECIMAL_ARGUMENTS:
+            return _Code(self._call(self._decimals.format, self._decimal(node)), STRING)
+        is_shallow = node.name in _SHALLOW_OPERATIONS
+        operands = [self._value(operand, is_shallow=is_shallow) for operand in node.operands]
+        if node.name.startswith("$"):
+            return self._function(node, operands)
+        if node.name == "[]":
+            return _Code(self._call(operators.build_list, *(item.text for item in operands)), LIST)
+        if node.name == "?":
+            condition, then, otherwise = operands
+            text = f"({then.text} if {self._truth(condition)} else {otherwise.text})"
+            return _Code(text, then.types | otherwise.types)
+        if node.name == "in":
+            return self._membership(operands[0], operands[1], node.operands[1])
+        return self._binary(node.name, *operands)
+
+    def _object(self, node: Object) -> _Code:
+        if any(len(key) > self._reader.length_max for key in node.keys):
+            raise Unsupported
+        values = [self._value(operand) for operand in node.operands]
+        fields = zip(map(self._constant, node.keys), values, strict=True)
+        text = "{" + ", ".join(f"{key}: {value.text}" for key, value in fields) + "}"
+        if any(Nothing in value.types for value in values):
+            text = self._call(operators.without_missing, text)
+        return _Code(text, OBJECT)
+
+    def _binary(self, name: str, left: _Code, right: _Code) -> _Code:
+        types = left.types | right.types
+        if name in {"and", "or"}:
+            text = f"(True if {self._truth(left)} {name} {self._truth(right)} else False)"
+            return _Code(text, BOOLEAN)
+        if name in {"??", "?:"}:
+            first, saved = self._saved(left)
+            test = (
+                f"{first} is not NOTHING" if name == "??" else self._truth(_Code(first, left.types))
+            )
+            return _Code(
+                f"({saved} if {test} else {right.text})", left.types - MISSING | right.types
+            )
+        if name == "&":
+            return _Code(f"({self._string(left)} + {self._string(right)})", STRING)
+        if name in {"=", "!="}:
+            return _Code(self._equality(left, right, expected=name == "="), BOOLEAN)
+        if name in operators.ORDERINGS:
+            if types <= NUMBER:
+                return _Code(f"({left.text} {name} {right.text})", BOOLEAN)
+            operation = self._constant(operators.ORDERINGS[name])
+            text = self._call(operators.compare, operation, left.text, right.text)
+            return _Code(text, BOOLEAN | types & MISSING)
+        if types <= NUMBER and name != "%":
+            return _Code(self._call(number, f"{left.text} {name} {right.text}"), NUMBER)
+        operation = self._constant(operators.ARITHMETIC[name])
+        text = self._call(operators.calculate, operation, left.text, right.text)
+        return _Code(text, NUMBER | types & MISSING)
+
+    def _string(self, code: _Code) -> str:
+        return code.text if code.types == STRING else self._call(operators.to_string, code.text)
+
+    def _equality(self, left: _Code, right: _Code, *, expected: bool) -> str:
+        types = left.types | right.types
+        if types <= SCALAR - MISSING and not (bool in types and types & NUMBER):
+            return f"({left.text} {'==' if expected else '!='} {right.text})"
+        reader = self._constant(self._reader)
+        return self._call(operators.equality, str(expected), reader, left.text, right.text)
+
+    def _membership(self, value: _Code, items: _Code, node: Node) -> _Code:
+        if isinstance(node, Operation) and node.name == "[]":
+            literals = [item.value for item in node.operands if isinstance(item, Literal)]
+            if len(literals) == len(node.operands) and set(map(type, literals)) <= STRING:
+                text = f"({self._checked(value, SCALAR)} in {self._constant(frozenset(literals))})"
+                return _Code(text, BOOLEAN)
+        return _Code(self._call(operators.is_member, value.text, items.text), BOOLEAN)
+
+    def _function(self, node: Operation, arguments: list[_Code]) -> _Code:
+        signature = self._functions.get(node.name)
+        if signature is None:
+            raise Unsupported
+        parameters = signature.parameters
+        if not len(parameters) - signature.optional <= len(arguments) <= len(parameters):
+            raise Unsupported
+        subject, *others = arguments
+        rest = list(zip(others, parameters[1:], strict=False))
+        limit = [self._constant(self._reader.length_max)] if signature.can_grow else []
+
+        def call(first: _Code) -> str:
+            checked = (self._checked(*pair) for pair in [(first, parameters[0]), *rest])
+            return self._call(signature.call, *limit, *checked)
+
+        # The other arguments can be skipped only if evaluating and checking them cannot fail.
+        can_skip = all(code.text.isidentifier() and code.types <= types for code, types in rest)
+        if signature.passes_missing and can_skip and Nothing in subject.types - parameters[0]:
+            first, name = self._saved(subject)
+            present = call(_Code(name, subject.types - MISSING))
+            text = f"(NOTHING if {first} is NOTHING else {present})"
+            return _Code(text, signature.result | MISSING)
+        return _Code(call(subject), signature.result)
+
+    def _decimal(self, node: Node) -> str:
+        """Return code that evaluates a node to a `Decimal`."""
+        decimals = self._decimals
+        if isinstance(node, Literal) and type(node.value) in STRING | NUMBER:
+            return self._constant(decimals.parsed[node.value])
+        if not isinstance(node, Operation) or node.name not in _DECIMAL_ARGUMENTS:
+            key = self._checked(self._value(node), STRING | NUMBER | EMPTY)
+            return f"{self._constant(decimals.parsed)}[{key}]"
+        if len(node.operands) != _DECIMAL_ARGUMENTS[node.name]:
+            raise Unsupported
+        first, last = self._decimal(node.operands[0]), node.operands[-1]
+        if node.name == "$decimal":
+            return first
+        if node.name == "$round_half_up":
+            unit = (
+                self._constant(decimals.unit(last.value))
+                if isinstance(last, Literal)
+                else self._call(decimals.unit, self._value(last).text)
+            )
+            return self._call(decimals.half_up.quantize, first, unit)
+        second = self._decimal(node.operands[1])
+        if node.name == "$div":
+            return self._call(decimals.divide, first, second, self._value(last).text)
+        exact: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
+            "$add": decimals.exact.add,
+            "$sub": decimals.exact.subtract,
+            "$mul": decimals.exact.multiply,
+        }
+        return self._call(exact[node.name], first, second)

@@ -1,0 +1,262 @@
+"""An expression that is compiled to Python once it has proved to be worth it."""
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final
+
+from molecule.expression.columns import Columns
+from molecule.expression.compiled import functions, syntax
+from molecule.expression.compiled.decimals import Decimals
+from molecule.expression.compiled.generator import DECLINING_ERRORS, Generator, Input, find_inputs
+from molecule.expression.compiled.syntax import DOCUMENT, NOW, Node, Object, Operation, Path
+from molecule.expression.compiled.values import (
+    ANY,
+    DECLINED,
+    LIST,
+    Reader,
+    Types,
+    Unsupported,
+    number,
+    require_readable,
+    step,
+    step_column,
+)
+from molecule.expression.custom_function import Function
+from molecule.expression.engine import EvaluationLimits, Program
+from molecule.expression.names import Names
+from molecule.expression.nothing import NOTHING
+from molecule.model.errors import StepError
+
+RUNS_BEFORE_COMPILING: Final = 32
+"""Compiling costs about as much as interpreting an expression this many times."""
+_DECLINES_MAX: Final = 64
+"""How far declined documents may outnumber the others before `run_if_hot` pauses."""
+_VARIANTS_MAX: Final = 16
+"""How many functions are kept for different combinations of column types."""
+_GROWTH_MAX: Final = 20
+"""The most bytes of JSON that one character becomes, after changes of case and escaping."""
+_LENGTH_MIN: Final = 256
+_DEPTH_MIN: Final = 200
+_STEPS_MIN: Final = 1_000_000
+_DOCUMENT_TYPES: Final = ANY - LIST
+"""JSONata evaluates a list item by item, so a document that is a list is declined."""
+_CONTEXT_FUNCTIONS: Final = frozenset({"$substring", "$pad", "$split", "$replace", "$join"})
+"""Functions that may take the document as their first argument, depending on the others' types."""
+
+
+class PythonCompiler:
+    """The functions and limits that all compiled expressions of an engine share."""
+
+    def __init__(
+        self, builtins: Mapping[str, Function], limits: EvaluationLimits, digits_max: int
+    ) -> None:
+        self._builtins, self._limits = builtins, limits
+        self.decimals = Decimals(digits_max)
+
+    @cached_property
+    def functions(self) -> Mapping[str, functions.Signature]:
+        return functions.signatures(self._builtins)
+
+    def reader(self, nodes: int) -> Reader:
+        """Return a reader of values too small for an expression of this size to reach a limit."""
+        limits = self._limits
+        length_max = min(limits.result_bytes // _GROWTH_MAX, limits.items, limits.steps) // nodes
+        if (
+            length_max < _LENGTH_MIN + self.decimals.digits_max
+            or limits.depth < _DEPTH_MIN
+            or limits.steps < _STEPS_MIN
+        ):
+            raise Unsupported
+        return Reader(length_max)
+
+
+@dataclass(frozen=True, slots=True)
+class _Analysis:
+    """An expression that is in the subset."""
+
+    tree: Node
+    reader: Reader
+    variables: tuple[Input, ...]
+    is_constant: bool
+    evaluate: Callable[..., Any]
+
+
+class CompiledProgram:
+    """The Python form of a program. It does no work until it is used.
+
+    Threads may share it: a race can only repeat the compilation or miscount the runs.
+    """
+
+    def __init__(self, program: Program, compiler: PythonCompiler) -> None:
+        self._program, self._compiler = program, compiler
+        self._runs = 0
+        self._declines = 0
+        self._variants: dict[Any, Callable[..., tuple[list[Any], list[int]]]] = {}
+
+    @property
+    def copied_field(self) -> str | None:
+        """The field's name, if the expression is only a top-level field."""
+        tree = self._analysis.tree if self._analysis else None
+        if isinstance(tree, Path) and tree.root == DOCUMENT and len(tree.steps) == 1:
+            return str(tree.steps[0])
+        return None
+
+    @property
+    def is_constant(self) -> bool:
+        """True if the expression certainly does not read the document."""
+        return self._analysis is not None and self._analysis.is_constant
+
+    def run_if_hot(self, document: Any, properties: Mapping[str, Any], names: Names) -> Any:
+        """Call `run`, unless the expression has run only a few times or is usually declined."""
+        if self._runs < RUNS_BEFORE_COMPILING:
+            self._runs += 1
+            return DECLINED
+        if self._declines > _DECLINES_MAX:
+            # Try again after a while, in case the documents have changed.
+            self._declines -= 1
+            return DECLINED
+        result = self.run(document, properties, names)
+        if result is DECLINED:
+            self._declines += 1 if self._declines < _DECLINES_MAX else _DECLINES_MAX
+        elif self._declines:
+            self._declines -= 1
+        return result
+
+    def run(self, document: Any, properties: Mapping[str, Any], names: Names) -> Any:
+        """Return the result for one document, or `DECLINED`."""
+        analysis = self._analysis
+        if analysis is None or type(document) not in _DOCUMENT_TYPES:
+            return DECLINED
+        try:
+            require_readable(document)
+            if analysis.variables or self._program.names:
+                return analysis.evaluate(document, *self._variables(analysis, properties, names))
+            return analysis.evaluate(document)
+        except DECLINING_ERRORS:
+            return DECLINED
+
+    def run_over(
+        self, rows: Columns, properties: Mapping[str, Any], names: Names
+    ) -> tuple[list[Any], list[int]]:
+        """Return a value for each row, and the indexes of the rows whose values are not valid.
+
+        If no row is declined, the list may be one of the batch's columns.
+        """
+        if self._analysis is not None:
+            with suppress(*DECLINING_ERRORS):
+                return self._run_over(self._analysis, rows, properties, names)
+        return [NOTHING] * len(rows), list(range(len(rows)))
+
+    def _run_over(
+        self, analysis: _Analysis, rows: Columns, properties: Mapping[str, Any], names: Names
+    ) -> tuple[list[Any], list[int]]:
+        variables = self._variables(analysis, properties, names)
+        tree, reader, documents = analysis.tree, analysis.reader, []
+        declined: set[int] = set()
+        if rows.names is None:
+            documents = rows.values()
+            if not set(map(type, documents)) <= _DOCUMENT_TYPES:
+                declined = {
+                    at for at, row in enumerate(documents) if type(row) not in _DOCUMENT_TYPES
+                }
+        elif (expanded := _expand_document(tree, tuple(sorted(rows.names)))) != tree:
+            tree, reader = expanded, self._compiler.reader(len(list(syntax.walk(expanded))))
+        if not find_inputs(analysis.tree).keys() - analysis.variables or rows.names == ():
+            return [analysis.evaluate({}, *variables)] * len(rows), sorted(declined)
+
+        constants = dict(zip(analysis.variables, variables, strict=True))
+        columns, types = [], {}
+        for item in find_inputs(tree):
+            if item in constants:
+                column = [constants[item]] * len(rows)
+                types[item] = frozenset({type(constants[item])})
+            else:
+                raw = _path_column(item.path, rows, documents)
+                column, types[item], unread = reader.column(raw, is_shallow=item.is_shallow)
+                declined.update(unread)
+            columns.append(column)
+        if isinstance(tree, Path):
+            return columns[0], sorted(declined)
+        values, failed = self._variant(tree, reader, types)(*columns)
+        return values, sorted(declined.union(failed))
+
+    def _variant(
+        self, tree: Node, reader: Reader, types: dict[Input, Types]
+    ) -> Callable[..., tuple[list[Any], list[int]]]:
+        """Return the function for columns of these types."""
+        key = (tree, *types.values())
+        function = self._variants.get(key)
+        if function is None:
+            if len(self._variants) >= _VARIANTS_MAX:
+                self._variants.clear()
+            function = self._variants[key] = self._generator(reader, types).for_columns(tree)
+        return function
+
+    def _generator(self, reader: Reader, types: Mapping[Input, Types]) -> Generator:
+        return Generator(self._compiler.functions, self._compiler.decimals, reader, types)
+
+    @cached_property
+    def _analysis(self) -> _Analysis | None:
+        try:
+            tree = syntax.parse(self._program.source)
+            nodes = list(syntax.walk(tree))
+            reader = self._compiler.reader(len(nodes))
+            inputs = find_inputs(tree)
+            evaluate = self._generator(reader, dict.fromkeys(inputs, ANY)).for_document(tree)
+        except Unsupported:
+            return None
+        variables = tuple(item for item in inputs if item.path.root != DOCUMENT)
+        is_constant = len(variables) == len(inputs) and not any(
+            isinstance(node, Operation) and node.name in _CONTEXT_FUNCTIONS for node in nodes
+        )
+        return _Analysis(tree, reader, variables, is_constant, evaluate)
+
+    def _variables(
+        self, analysis: _Analysis, properties: Mapping[str, Any], names: Names
+    ) -> list[Any]:
+        """Return the values of the inputs that do not come from the document."""
+        try:
+            bound = names.bound(self._program.names, properties)
+        except StepError:
+            raise Unsupported from None
+        values = []
+        for item in analysis.variables:
+            root, steps = item.path.root, item.path.steps
+            if root == "error" and root not in bound:
+                raise Unsupported  # The name then refers to JSONata's function `$error`.
+            value = number(names.now_ms) if root == NOW else bound.get(root, NOTHING)
+            if steps:
+                value = step(value, steps[0])
+            if value is not NOTHING:
+                require_readable(
+                    value
+                )  # The interpreter would serialize this much of the variable.
+            for key in steps[1:]:
+                value = step(value, key)
+            read = analysis.reader.shallow if item.is_shallow else analysis.reader.normalized
+            values.append(read(value))
+        return values
+
+
+def _expand_document(node: Node, fields: tuple[str, ...]) -> Node:
+    """Replace `$` by an object constructor that reads each column."""
+    if node == Path(DOCUMENT):
+        return Object(fields, tuple(Path(DOCUMENT, (name,)) for name in fields))
+    if isinstance(node, Operation | Object):
+        operands = tuple(_expand_document(operand, fields) for operand in node.operands)
+        if isinstance(node, Object):
+            return Object(node.keys, operands)
+        return Operation(node.name, operands)
+    return node
+
+
+def _path_column(path: Path, rows: Columns, documents: list[Any]) -> list[Any]:
+    column, steps = documents, path.steps
+    if rows.names is not None:
+        name, steps = str(steps[0]), steps[1:]
+        column = rows.column(name) if name in rows.names else [NOTHING] * len(rows)
+    for key in steps:
+        column = step_column(column, key)
+    return column

@@ -1,0 +1,244 @@
+"""Parse the subset of JSONata that is compiled. The source is known to be valid JSONata."""
+
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, Final
+
+from molecule.expression.compiled.values import Unsupported, number, require_json
+from molecule.expression.names import BOUND
+from molecule.expression.nothing import NOTHING
+from molecule.expression.tokenizer import Token, tokenize
+
+DOCUMENT: Final = "$"
+NOW: Final = "millis"
+"""The roots of a path, besides the names of variables."""
+
+_TOKENS_MAX: Final = 4_000
+_DEPTH_MAX: Final = 32
+_PRECEDENCE: Final = {
+    "?": 20,
+    "or": 25,
+    "and": 30,
+    **dict.fromkeys(("=", "!=", "<", "<=", ">", ">=", "in", "~>", "??", "?:"), 40),
+    **dict.fromkeys(("+", "-", "&"), 50),
+    **dict.fromkeys(("*", "/", "%"), 60),
+}
+_NEGATION_PRECEDENCE: Final = 70
+_CONSTANTS: Final = {"true": True, "false": False, "null": None}
+_KEYWORDS: Final = frozenset({*_CONSTANTS, "and", "or", "in", "function", "\u03bb"})
+_FIELD: Final = re.compile(r"\w+")
+_UNESCAPED_QUOTE: Final = re.compile(r'(\\.)|"', re.DOTALL)
+_END: Final = Token("end", "", 0)
+
+
+@dataclass(frozen=True, slots=True)
+class Literal:
+    value: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Path:
+    """Field names and list indexes, starting from the document or a variable."""
+
+    root: str
+    steps: tuple[str | int, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """An operator, a call such as `$trim`, or the list constructor `[]`."""
+
+    name: str
+    operands: tuple["Node", ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Object:
+    keys: tuple[str, ...]
+    operands: tuple["Node", ...]
+
+
+Node = Literal | Path | Operation | Object
+
+
+def parse(source: str) -> Node:
+    """Return the syntax tree. Raises `Unsupported` if the source is outside the subset."""
+    parser = _Parser(_tokens(source))
+    tree = parser.expression(0)
+    parser.expect(_END.text)
+    return tree
+
+
+def walk(node: Node, depth: int = 0) -> Iterator[Node]:
+    """Yield a node and all nodes below it. Raises `Unsupported` if they are nested too deeply."""
+    if depth > _DEPTH_MAX:
+        raise Unsupported
+    yield node
+    if isinstance(node, Operation | Object):
+        for operand in node.operands:
+            yield from walk(operand, depth + 1)
+
+
+def _tokens(source: str) -> list[Token]:
+    """Return the tokens, with each operator of two characters as one token."""
+    tokens: list[Token] = []
+    end = 0
+    for token in tokenize(source):
+        # The tokenizer skips characters, such as a no-break space, that JSONata reads as names.
+        if source[end : token.position].strip(" \t\r\n") or len(tokens) > _TOKENS_MAX:
+            raise Unsupported
+        is_adjacent = tokens and end == token.position and token.kind == tokens[-1].kind == "mark"
+        if is_adjacent and (joined := tokens[-1].text + token.text) in _PRECEDENCE:
+            tokens[-1] = Token("mark", joined, tokens[-1].position)
+        else:
+            tokens.append(token)
+        end = token.position + len(token.text)
+    if source[end:].strip(" \t\r\n"):
+        raise Unsupported
+    return tokens
+
+
+class _Parser:
+    def __init__(self, tokens: list[Token]) -> None:
+        self._rest = tokens[::-1]
+        self._depth = 0
+
+    def expression(self, precedence: int) -> Node:
+        """Parse an operand and the following operators that bind more tightly than `precedence`."""
+        self._depth += 1
+        if self._depth > _DEPTH_MAX:
+            raise Unsupported
+        left = self._operand()
+        while _PRECEDENCE.get(self._peek(), 0) > precedence:
+            left = self._operation(self._take().text, left)
+        self._depth -= 1
+        return left
+
+    def expect(self, text: str) -> None:
+        if self._take().text != text:
+            raise Unsupported
+
+    def _peek(self) -> str:
+        return self._rest[-1].text if self._rest else _END.text
+
+    def _take(self) -> Token:
+        return self._rest.pop() if self._rest else _END
+
+    def _accept(self, text: str) -> bool:
+        is_next = self._peek() == text
+        if is_next:
+            self._take()
+        return is_next
+
+    def _operation(self, operator: str, left: Node) -> Node:
+        if operator == "?":
+            then = self.expression(0)
+            otherwise = self.expression(0) if self._accept(":") else Literal(NOTHING)
+            return Operation("?", (left, then, otherwise))
+        if operator == "~>":
+            name = self._take().text
+            arguments = self._list(")") if self._accept("(") else ()
+            if not name.startswith("$") or _PRECEDENCE.get(self._peek(), 0) > _PRECEDENCE["~>"]:
+                raise Unsupported
+            return Operation(name, (left, *arguments))
+        right = self.expression(_PRECEDENCE[operator])
+        # How far the right side of these operators extends differs between versions of JSONata.
+        if operator in {"??", "?:"} and self._peek() in _PRECEDENCE.keys() - {operator}:
+            raise Unsupported
+        return Operation(operator, (left, right))
+
+    def _operand(self) -> Node:
+        token = self._take()
+        text = token.text
+        if token.kind == "number":
+            return Literal(number(float(text)))
+        if token.kind == "text" and text[0] != "`":
+            return Literal(_string(text))
+        if text in _CONSTANTS:
+            return Literal(_CONSTANTS[text])
+        if text == "-":
+            operand = self.expression(_NEGATION_PRECEDENCE)
+            if isinstance(operand, Literal) and type(operand.value) in {int, float}:
+                return Literal(-operand.value)
+            return Operation("*", (operand, Literal(-1)))
+        if text == "(":
+            inner = self.expression(0)
+            self.expect(")")
+            return inner
+        if text == "[":
+            return Operation("[]", self._list("]"))
+        if text == "{":
+            return self._object()
+        if not text.startswith("$"):
+            return self._path(DOCUMENT, [_field_name(token)])
+        if self._accept("("):
+            return _call(text, self._list(")"))
+        if text in {"$", "$$"}:
+            return self._path(DOCUMENT, [])
+        if text[1:] in BOUND:
+            return self._path(text[1:], [])
+        raise Unsupported
+
+    def _path(self, root: str, steps: list[str | int]) -> Path:
+        while len(steps) < _DEPTH_MAX:
+            if self._accept("."):
+                steps.append(_field_name(self._take()))
+            elif steps and self._accept("["):
+                index = self.expression(0)
+                if not isinstance(index, Literal) or type(index.value) is not int:
+                    raise Unsupported
+                self.expect("]")
+                steps.append(index.value)
+            else:
+                return Path(root, tuple(steps))
+        raise Unsupported
+
+    def _list(self, closing: str) -> tuple[Node, ...]:
+        items: list[Node] = []
+        while not self._accept(closing):
+            if items:
+                self.expect(",")
+            items.append(self.expression(0))
+        return tuple(items)
+
+    def _object(self) -> Object:
+        fields: dict[str, Node] = {}
+        while not self._accept("}"):
+            if fields:
+                self.expect(",")
+            key = _string(self._take().text)
+            if key in fields:
+                raise Unsupported
+            self.expect(":")
+            fields[key] = self.expression(0)
+        return Object(tuple(fields), tuple(fields.values()))
+
+
+def _call(name: str, arguments: tuple[Node, ...]) -> Node:
+    if name == "$millis" and not arguments:
+        return Path(NOW)
+    if name == "$now" and not arguments:
+        return Operation("$fromMillis", (Path(NOW),))
+    return Operation(name, arguments)
+
+
+def _field_name(token: Token) -> str:
+    if token.kind == "text" and token.text[0] == "`":
+        return token.text[1:-1]
+    if token.kind == "name" and token.text not in _KEYWORDS and _FIELD.fullmatch(token.text):
+        return token.text
+    raise Unsupported
+
+
+def _string(text: str) -> str:
+    if not text.startswith(("'", '"')):
+        raise Unsupported
+    escaped = _UNESCAPED_QUOTE.sub(lambda match: match[1] or '\\"', text[1:-1])
+    try:
+        value: str = json.loads(f'"{escaped}"', strict=False)
+    except ValueError:
+        raise Unsupported from None
+    require_json(value)
+    return value

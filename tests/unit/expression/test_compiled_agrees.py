@@ -1,0 +1,198 @@
+"""Compiled and interpreted expressions agree in value, type, key order and error."""
+
+import json
+from collections import Counter
+from random import Random
+from typing import Any
+
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from molecule.config import Limits
+from molecule.expression.compiled.values import DECLINED
+from molecule.expression.engine import ExpressionError
+from molecule.expression.engine_factory import create_engine
+from molecule.expression.expression import Expression, compile_one, nested
+from molecule.expression.names import NOT_KEPT, NULL, Names
+from molecule.model.encoding.exact_number import ExactNumber
+from tests.unit.expression.batches import Batch, described, interpreting, outcome, outcomes
+
+ENGINE = create_engine("jlens", Limits())
+INTERPRETER = interpreting(ENGINE)
+
+VALUES: dict[str, list[Any]] = {
+    "text": [
+        "", "a", "b", "a,b", " a \t b\n", "a\u00a0", "Köln", "straße", "İΑΣ", "😀x", "\uffff", "ƛ",
+        "0", "true", 'q"\\', "{0}", "\x00",
+    ],
+    "number": [
+        0, 1, -1, 2, 3, 7, 100, 2.0, -0.0, 0.1, 0.5, 1.5, -2.5, 2.675, 1.005, 0.1 + 0.2, 1e-7,
+        0.00001234, 1 + 2**-15, 123456789012344.5, 2**53 - 1, 1 - 2**53, 94906267,
+    ],
+    "places": [0, 1, 2, 2, 3, 6, -1, -3, 100],
+    "money": [
+        "0", "-0.00", "1", "+7", "007", "19.99", "2.50", "-2.345", "0.005", "-0.004", "1e2",
+        "1.5E-3",
+        "0.00000001", "9" * 50, "0." + "0" * 55 + "1", "0." + "0" * 60, "9007199254740993", 3, 0.1,
+    ],
+    "time": [
+        "2026-03-29T00:30:00Z", "2026-03-29T02:30:00", "2026-10-25T10:30:00.123+02:00",
+        "2024-02-29", "0001-01-01T00:00:00Z",
+        "2026-02-30", "1969-12-31T23:59:59.999-03:30", "1800-01-01T00:00:00Z",
+        "9999-12-31T23:59:59Z", "2026-01-01T10:00:60Z",
+    ],
+    "zone": ["Europe/Berlin", "UTC", "America/St_Johns", "Asia/Kolkata", "Nowhere"],
+    "picture": ["[Y0001]-[M01]-[D01]T[H01]:[m01]:[s01].[f001]", "[D].[M].[Y]", "[MNn]", "x", "[Y"],
+    "flag": [True, False],
+    "items": [
+        [], [0], [1], [True], [1.0, 2], ["a", "b"], ["a"], [None], [[1], [2, 3]], [[]], [{}],
+        [{"a": 1, "b": "x"}, {"b": "x", "a": 1.0}], [{"a": 1}, {"a": True}], [{"a": [1]}],
+    ],
+    "object": [
+        {}, {"a": 1}, {"a": True}, {"b": 2.0, "a": None}, {"a": {"b": "x", "a": [1]}}, {"a": []},
+        {"a": [{"a": 1}]}, {"a": "x", "_": "y"}, {"a": [1]}, {"a": [[1]]}, {"😀": 1, "\uffff": 2},
+    ],
+}  # fmt: skip
+UNUSUAL = [
+    2**53, -(2**63), 1e16, 1e21, 1e300, float("nan"), float("inf"), b"ab", (1, 2), {"a": b"ab"},
+    ExactNumber("123456789012345678901"), ExactNumber("0.12345678901234567891"), [2**60],
+]  # fmt: skip
+FORMS = {
+    "text": [
+        "$uppercase(<text>)", "$lowercase(<text>)", "$trim(<text>)", "<text> & <any>",
+        "<number> & <text>", "$substring(<text>, <places>)", "$string(<any>)", "$string(<number>)",
+        "$substring(<text>, <places>, <places>)", "$substringBefore(<text>, <text>)",
+        "$substringAfter(<text>, <text>)", "$replace(<text>, <text>, <text>)", "<text> ~> $trim",
+        "$pad(<text>, <places>)", "$pad(<text>, <places>, <text>)", "$join(<items>, <text>)",
+        "$join([<text>, <text>])", "<text> ~> $substring(1)", "$sha256(<text>)",
+        "$local_date(<time>, <zone>)", "$utc_offset(<time>, <zone>)",
+        "$format_time(<time>, <picture>, <zone>)",
+    ],
+    "number": [
+        "<number> + <number>", "<number> - <number>", "<number> * <number>", "<number> / <number>",
+        "<number> % <number>", "-<number>", "$abs(<number>)", "$floor(<number>)", "$ceil(<number>)",
+        "$round(<number>)", "$round(<number>, <places>)", "$number(<money>)", "$number(<any>)",
+        "$length(<text>)", "$count(<any>)", "$count(<items>)", "$toMillis(<time>)", "$millis()",
+    ],
+    "money": [
+        "$add(<money>, <money>)", "$sub(<money>, <number>)", "$mul(<money>, <money>)",
+        "$div(<money>, <money>, <places>)", "$round_half_up(<money>, <places>)",
+        "$decimal(<money>)",
+    ],
+    "time": ["$instant(<time>)", "$instant(<time>, <zone>)", "$fromMillis(<number>)", "$now()"],
+    "flag": [
+        "<any> = <any>", "<any> != <any>", "<text> != <text>", "<number> = <number>",
+        "<object> = <object>", "<items> != <items>", "items[0] != items[1]", "<number> < <number>",
+        "<number> >= <number>", "<text> <= <text>", "<text> > <any>", "<flag> and <any>",
+        "<any> or <flag>", "$not(<any>)", "$boolean(<any>)", "$exists(<any>)", "<any> in <items>",
+        '<text> in ["a", "b"]', "<any> in [1, null, <any>]", "<any> in <any>",
+        "$contains(<text>, <text>)",
+    ],
+    "items": ["[<any>, <any>]", "[<any>]", "$list(<any>)", "$split(<text>, <text>)"],
+    "object": ['{"b": <any>, "a": <any>}', '{"a": <any>}', "$"],
+}  # fmt: skip
+GENERAL_FORMS = [
+    "<any> ? <same> : <same>", "<flag> ? <same>", "<same> ?? <same>", "<same> ?: <same>",
+    "(<same>)", '$require(<same>, "needed")',
+]  # fmt: skip
+ROOTS = ["", "", "", "", "", "$.", "$$.", "$properties.", "$parent.", "$error."]
+STEPS = [".a", ".a", ".`b`", "._", "[0]", "[0]", "[1]", "[-1]"]
+
+
+def a_value(random: Random, kind: str) -> Any:
+    if kind == "number" and random.random() < 0.3:
+        return round(random.uniform(-1000, 1000), random.choice([1, 2, 3, 15]))
+    if kind == "money" and random.random() < 0.5:
+        return f"{random.uniform(-1000, 1000):.{random.randrange(5)}f}"
+    return random.choice(VALUES[kind])
+
+
+def a_document(random: Random, disorder: float, *, has_all_fields: bool = False) -> dict[str, Any]:
+    document = {kind: a_value(random, kind) for kind in VALUES}
+    for kind in VALUES:
+        if random.random() < disorder:
+            other = a_value(random, random.choice(list(VALUES)))
+            document[kind] = random.choice([None, None, other, other, random.choice(UNUSUAL)])
+        if not has_all_fields and random.random() < disorder:
+            del document[kind]
+    return document
+
+
+def a_source(random: Random, kind: str, depth: int) -> str:
+    if kind == "any" or random.random() < 0.03:
+        kind = random.choice(list(VALUES))
+    if depth and kind in FORMS and random.random() < 0.85:
+        form = random.choice(FORMS[kind] if random.random() < 0.8 else GENERAL_FORMS)
+        for name in ("same", "any", *VALUES):
+            while f"<{name}>" in form:
+                operand = a_source(random, kind if name == "same" else name, depth - 1)
+                form = form.replace(f"<{name}>", operand, 1)
+        return f"({form})" if random.random() < 0.6 else form
+    chance = random.random()
+    if chance < 0.25:
+        return json.dumps(a_value(random, kind), ensure_ascii=random.random() < 0.5)
+    if chance < 0.31:
+        return random.choice(["missing", "missing", "null", "$parent", "$result", "'a\"b'"])
+    steps = random.randrange(3) if kind in {"items", "object"} or chance > 0.95 else 0
+    return random.choice(ROOTS) + kind + "".join(random.choices(STEPS, k=steps))
+
+
+def a_pair(random: Random) -> tuple[Expression, Expression]:
+    """Return the same expression or mapping for the compiling and the interpreting engine."""
+    sources = {key: a_source(random, "any", random.randrange(4)) for key in ("z", "list[]", "a")}
+    is_mapping = random.random() < 0.15
+
+    def build(engine: Any) -> Expression:
+        if not is_mapping:
+            return compile_one(sources["z"], engine, field="to.z")
+        items = {key: compile_one(text, engine, field=key) for key, text in sources.items()}
+        return nested(items, engine, field="to")
+
+    return build(ENGINE), build(INTERPRETER)
+
+
+def check_agreement(random: Random, counts: Counter[str]) -> None:
+    try:
+        compiled, interpreted = a_pair(random)
+    except ExpressionError:
+        return
+    disorder, is_table = random.choice([0, 0.02, 0.2]), random.random() < 0.5
+    rows: list[Any] = [a_document(random, disorder, has_all_fields=is_table) for _ in range(8)]
+    if not is_table:
+        rows.append(random.choice([None, "a", 2.0, [], [rows[0], rows[1]], b"ab"]))
+    properties = a_document(random, disorder)
+    names = Names(
+        parent=random.choice([properties] * 8 + [None, NULL, NOT_KEPT, "a", [properties]]),
+        error=random.choice([properties, properties, None]),
+        now_ms=1_700_000_000_123,
+    )
+    expected = [outcome(interpreted, row, properties, names) for row in rows]
+    batch = Batch(rows)
+    assert outcomes(compiled.over(batch, properties, names)) == expected, compiled.source
+    if compiled.is_constant:  # An error can have a hint about a long number in the document.
+        assert len({"error" if text.startswith("error") else text for text in expected}) == 1
+
+    assert compiled.compiled is not None
+    counts["rows"] += len(rows)
+    counts["in batches"] += len(rows) - len(compiled.compiled.run_over(batch, properties, names)[1])
+    for row, result in zip(rows, expected, strict=True):
+        value = compiled.compiled.run(row, properties, names)
+        if value is not DECLINED:
+            counts["alone"] += 1
+            assert described(value) == result, (compiled.source, row)
+
+
+def test_compiled_and_interpreted_expressions_agree() -> None:
+    counts: Counter[str] = Counter()
+
+    @settings(max_examples=100)
+    @given(st.integers(min_value=0))
+    def check(seed: int) -> None:
+        random = Random(seed)
+        for _ in range(10):
+            check_agreement(random, counts)
+
+    check()
+    assert counts["rows"] > 5_000
+    assert counts["alone"] > counts["rows"] / 2
+    assert counts["in batches"] > counts["rows"] / 2
