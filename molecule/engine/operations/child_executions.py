@@ -160,7 +160,7 @@ def wait(run: Run, frame: Paused) -> None:
 def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> DocumentList | Failure:
     """Return a child's output or failure, and account for its lost and failed documents."""
     if not signal.result:
-        outcome = dispatch_results.result_of(signal)
+        outcome = dispatch_results.result_of(signal, is_used=True)
         message = "the result of a child execution was purged before it was read"
         purged = Failure(ErrorClass.LIMIT, dispatch_results.PURGED, message)
         return outcome if isinstance(outcome, Failure) else purged

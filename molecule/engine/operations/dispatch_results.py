@@ -16,10 +16,12 @@ from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.naming import completion_signals
 from molecule.model.runtime.execution_states import ExecutionState
 
 PURGED: Final = "result_purged"
+TOO_LARGE: Final = "result_too_large"
 _CLASSES: Final = {one.value: one for one in ErrorClass}
 
 
@@ -42,7 +44,7 @@ def wait_for_executions(frame: Effects) -> Paused:
     return paused
 
 
-def result_of(signal: StoredSignal) -> tuple[Any, ...] | Failure:
+def result_of(signal: StoredSignal, *, is_used: bool) -> tuple[Any, ...] | Failure:
     """Return the execution's result values, or a failure if it did not complete or was purged."""
     summary = signal.value
     name, state = summary["execution"], summary["state"]
@@ -54,4 +56,10 @@ def result_of(signal: StoredSignal) -> tuple[Any, ...] | Failure:
     if not signal.result and summary["result"] in ("kept", "purged"):
         message = f"the result of the dispatched execution {name} was purged before it was read"
         return Failure(ErrorClass.LIMIT, PURGED, message)
+    if is_used and signal.result and signal.result[0].media_type == SUMMARY_MEDIA_TYPE:
+        message = (
+            f"the dispatched execution {name} completed, but its result is larger than "
+            "document_bytes_max; make it output less, or set `output: keep` on this step"
+        )
+        return Failure(ErrorClass.LIMIT, TOO_LARGE, message)
     return tuple(document.value for document in signal.result)

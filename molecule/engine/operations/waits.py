@@ -13,6 +13,7 @@ from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
+from molecule.definition.process.model import OutputMode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
 from molecule.engine.protocol.events import Outcome, StoredSignal
@@ -122,7 +123,7 @@ def resume(run: Run, frame: Paused) -> None:
         signal = run.take_signal(pending.awaited) if pending.awaited else None
         if signal is not None:
             run.progress.results += 1
-            _release(run, frame, place, _signal_values(pending, signal))
+            _release(run, frame, place, _signal_values(frame, pending, signal))
         elif 0 < pending.due_ms <= run.now_ms and not _needs_signal_check(run, pending):
             _on_due(run, frame, place)
         if frame.sequence.dropped or frame.sequence.inner is not frame:
@@ -233,11 +234,15 @@ def _on_due(run: Run, frame: Paused, place: int) -> None:
     frame.outputs[place] = DocumentList(outputs)
 
 
-def _signal_values(pending: Pending, signal: StoredSignal) -> tuple[object, ...] | Failure:
+def _signal_values(
+    frame: Paused, pending: Pending, signal: StoredSignal
+) -> tuple[object, ...] | Failure:
     if pending.question is not None:
         return (approvals.decision_value(signal),)
     if dispatched.completed_execution(signal.awaited.name):
-        return dispatch_results.result_of(signal)
+        return dispatch_results.result_of(
+            signal, is_used=frame.node.output.mode is not OutputMode.KEEP
+        )
     return (signal.value,)
 
 

@@ -12,6 +12,7 @@ from molecule.model.document import Batch, Document, DocumentRef, count_document
 from molecule.model.encoding import payload, rows
 from molecule.model.naming.ids import DocumentId
 
+SUMMARY_MEDIA_TYPE: Final = "application/vnd.molecule.summary+json"
 _ENVELOPE_BYTES: Final = len('{"id":"0","media_type":"","properties":{},"value":}')
 _BATCH_TAG: Final = b'{"$bytes":{"batch":'
 
@@ -19,7 +20,8 @@ _BATCH_TAG: Final = b'{"$bytes":{"batch":'
 def summary(documents: Sequence[Document]) -> Document:
     """Return the document that stands for a result which is too large to keep."""
     note = "all steps completed, but their output is larger than document_bytes_max"
-    return Document(DocumentId("0"), {"documents": count_documents(documents), "omitted": note})
+    value = {"documents": count_documents(documents), "omitted": note}
+    return Document(DocumentId("0"), value, SUMMARY_MEDIA_TYPE)
 
 
 def least_size_bytes(documents: Iterable[Document]) -> int:

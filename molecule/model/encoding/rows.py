@@ -7,10 +7,9 @@ Invariant: `Rows.documents` returns exactly the documents that the rows were mad
 ids, properties and field order.
 """
 
-import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import compress, repeat
+from itertools import compress, repeat, takewhile
 from typing import Any, Final
 
 import orjson
@@ -133,7 +132,7 @@ class Rows:
 
     def with_ids(self, ids: Sequence[str]) -> "Rows":
         """Return the same values with these ids."""
-        parent = os.path.commonprefix(list(ids)).rpartition(".")[0]  # noqa: RUF071 - not paths
+        parent = _common_parent(min(ids), max(ids))
         cut = len(parent) + 1 if parent else 0
         entries = [name[cut:] for name in ids]
         if all(map(str.isdecimal, entries)):
@@ -180,6 +179,11 @@ class Rows:
         for role, other in (("whole", self.whole), ("ids", self.ids), ("own", self.own)):
             if other is not None:
                 yield role, "", other
+
+
+def _common_parent(lowest: str, highest: str) -> str:
+    pairs = zip(lowest.split(".")[:-1], highest.split(".")[:-1], strict=False)
+    return ".".join(part for part, _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
 
 
 def _is_integer(column: Column) -> bool:

@@ -381,6 +381,23 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         _RETRY,
     ),
     "rows_max": ("the query returned more rows than the step allows", _RAISE_LIMIT),
+    "batches_max": ("a step read more documents than one list can hold", "read them in parts"),
+    "long_list": (
+        "the step needs its whole input in memory, and the list is too long for that",
+        "shorten the list first, or use only the steps that take long lists",
+    ),
+    "no_batches": (
+        "the target cannot write several documents atomically",
+        "nothing: the documents are written one at a time",
+    ),
+    "spill": (
+        "the worker cannot write a long list to its temporary folder",
+        "free disk space, or set TMPDIR for the node, then retry the execution",
+    ),
+    "result_too_large": (
+        "a dispatched execution completed, but its result was too large to keep",
+        "make that process output less, or set `output: keep` on the `dispatch` step",
+    ),
     "effect_expired": (
         "the execution is older than `keep_effects`, so its write may or may not have been done",
         "check the database, and submit the document as a new execution if the write is missing",

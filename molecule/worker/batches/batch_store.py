@@ -21,6 +21,7 @@ from molecule.model.naming.ids import Digest
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.node_client.chunk_upload import DocumentStore
+from molecule.worker.node_client.kernel_lease import Fenced
 
 _UPLOADS_AT_ONCE: Final = 4
 _Result = TypeVar("_Result")
@@ -108,12 +109,12 @@ class BatchStore:
                 await self._documents.put(await asyncio.to_thread(copy.read))
                 copy.is_uploaded = True
 
-        tasks = [asyncio.create_task(put_remaining()) for _ in range(_UPLOADS_AT_ONCE)]
         try:
-            await asyncio.gather(*tasks)
-        finally:
-            for task in tasks:
-                task.cancel()
+            async with asyncio.TaskGroup() as group:
+                for _ in range(_UPLOADS_AT_ONCE):
+                    group.create_task(put_remaining())
+        except BaseExceptionGroup as failed:
+            raise (failed.subgroup(Fenced) or failed).exceptions[0] from None
 
     def _read(self, batch: Batch) -> bytes:
         if isinstance(batch.local, SpilledBytes):

@@ -6,7 +6,9 @@ import pytest
 
 from molecule.config import Limits
 from molecule.engine.protocol.instructions import Finish, Instruction
+from molecule.model.encoding import long_results, payload
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching_execution import DispatchingExecution, PayloadReplica
 from tests.fakes.executions import Crash, a_process, documents, never
 
@@ -101,6 +103,16 @@ def test_a_result_that_was_purged_meanwhile_is_told() -> None:
     finish = execution.run()
     assert finish.failure is not None
     assert finish.failure.code == "result_purged"
+
+
+@pytest.mark.parametrize(("output", "state"), [("replace", FAILED), ("keep", COMPLETED)])
+def test_the_summary_of_a_large_result_is_not_used_as_its_documents(output, state) -> None:
+    execution = an_execution(START % f", wait: true, output: {output}", {"to": "prices"})
+    execution.run()
+    summary = payload.encode_documents([long_results.summary(documents(1, 2))])
+    execution.replica.end_started(result=c.Payload(inline=summary))
+    finish = execution.run()
+    assert (finish.state, finish.reason) == (state, "result_too_large" if state is FAILED else "")
 
 
 @pytest.mark.parametrize("wait", [False, True], ids=["goes on", "waits"])

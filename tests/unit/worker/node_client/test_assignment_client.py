@@ -18,6 +18,7 @@ from molecule.engine.protocol.instructions import (
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.naming.part_ids import make_part_id
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import AssignmentClient
@@ -91,18 +92,17 @@ async def test_a_document_that_no_node_takes_is_refused_here() -> None:
     """Its message would end the stream, and with it the worker and all that runs there."""
     heard = RecordingChannel()
     limits = LIMITS.model_copy(update={"document_bytes_max": 50_000})
-    end = Finish(ExecutionState.COMPLETED, documents("x" * 60_000), None, (), (), ())
     with pytest.raises(LimitExceeded, match="document_bytes_max"):
-        await AssignmentClient(heard, "e1", 1, limits).finish(end)
+        await AssignmentClient(heard, "e1", 1, limits).put(b"x" * 60_000)
     assert heard.size_bytes == 0
 
 
-async def test_a_result_that_is_too_large_says_what_to_do() -> None:
+async def test_an_iteration_whose_output_is_too_large_says_what_to_do() -> None:
     limits = Limits(document_bytes_max=100_000)
     end = Finish(ExecutionState.COMPLETED, documents("x" * 100_001), None, (), (), ())
     with pytest.raises(LimitExceeded) as refused:
-        await AssignmentClient(RecordingChannel(), "e1", 1, limits).finish(end)
-    assert "all steps finished" in refused.value.message
+        await AssignmentClient(RecordingChannel(), make_part_id("e1", 1), 1, limits).finish(end)
+    assert "pass_output: false" in refused.value.message
     assert "document_bytes_max" in refused.value.message
 
 
