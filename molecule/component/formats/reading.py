@@ -8,10 +8,12 @@ their index at the end, so the whole compressed file is held in memory.
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from itertools import chain
 from typing import Any, Final
 
 from molecule.component import time_limit
 from molecule.component.formats.decompression import decompress
+from molecule.component.formats.delimited.blocks import LineBuffer
 from molecule.component.formats.delimited.reading import csv_records
 from molecule.component.formats.delimited.rows import LOOKAHEAD_BYTES
 from molecule.component.formats.edi.reading import edi_records
@@ -41,7 +43,7 @@ from molecule.component.formats.text_input import (
     NumberedLine,
     detect_cr_lines,
     invalid_charset,
-    lines,
+    line_groups,
     select_charset,
     transcode_to_utf8,
 )
@@ -49,7 +51,7 @@ from molecule.component.formats.xml_reading import xml_records
 from molecule.component.formats.zip_archives import zip_records
 from molecule.model.encoding import lossless_json
 
-_RECORD_BYTES: Final = 440
+RECORD_BYTES: Final = 440
 _OBJECT_BYTES: Final = 160
 _FIELD_BYTES: Final = 100
 _LIST_BYTES: Final = 80
@@ -140,7 +142,10 @@ def _numbered_lines(
 ) -> Iterator[NumberedLine]:
     # The CSV reader needs the quotes in an oversized line to find the end of its row.
     bytes_max = options.record_bytes_max + (LOOKAHEAD_BYTES if options.format == "csv" else 0)
-    return enumerate(lines(chunks, bytes_max, at_cr=options.report.has_cr_lines), first)
+    groups = line_groups(chunks, bytes_max, at_cr=options.report.has_cr_lines)
+    if options.in_blocks and options.format == "csv":
+        return LineBuffer(groups)
+    return enumerate(chain.from_iterable(groups), first)
 
 
 def _read_lines(
@@ -170,9 +175,9 @@ def read_all(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResu
     left = budget = MEMORY_LIMIT.bytes_max // 2
     for record in read(chunks, options):
         if isinstance(record, BadRecord):
-            left -= len(record.content) + _RECORD_BYTES
+            left -= len(record.content) + RECORD_BYTES
         else:
-            left -= record.size_bytes + _overhead_bytes(record.value) + _RECORD_BYTES
+            left -= record.size_bytes + _overhead_bytes(record.value) + RECORD_BYTES
         if left < 0:
             raise UnreadableInput(
                 f"the file has too many records to fit in {budget} bytes of memory; stream it "

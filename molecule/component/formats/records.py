@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.formats.layouts import Layout
+from molecule.model.encoding.rows import Rows
 
 FORMATS: Final = (
     "csv", "fixed_width", "x12", "edifact", "hl7", "xml", "excel", "parquet", "json",
@@ -29,6 +30,10 @@ LINES: Final = "lines"
 """A pseudo-format that `split` uses to read a string as one record per line."""
 SINGLE_RECORD_FORMATS: Final = frozenset({"json", "text", "bytes"})
 """The formats whose whole content is a single record."""
+JSON_ITEMS_FIX: Final = (
+    "to read the items of a JSON array of any size, set layout.record to its path, such as "
+    "data/items, or to $ if the file is the array"
+)
 COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
 EXCERPT_BYTES: Final = 1024
 """The number of bytes of a bad record that are kept for diagnosis."""
@@ -85,6 +90,8 @@ class ReadOptions:
     """The name pattern of the files to read from a zip archive. Empty selects all of them."""
     is_legacy: bool = False
     """True to accept and skip the rows that release 0.2.0 does, to restore a batch that it read."""
+    in_blocks: bool = False
+    """True if the caller accepts `RecordBlock`s, ignores record numbers and keeps no records."""
 
     @property
     def codec(self) -> str:
@@ -119,6 +126,13 @@ class Record(_Numbered):
     size_bytes: int = 0
     member: str = ""
     """The name of the archive member that holds the record, if the input is an archive."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordBlock(Record):
+    """Consecutive valid records, held by column. `line` is that of the first."""
+
+    value: Rows
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,6 +32,7 @@ _UNMARKED_UTF16: Final[Mapping[bytes, re.Pattern[bytes]]] = {
 }
 _CHARSET_PROBE_BYTES: Final = 8
 _LINE_PROBE_BYTES: Final = 64 * 1024
+_GROUP_BYTES: Final = 256 * 1024
 
 
 def peek(
@@ -155,19 +156,31 @@ def lines(chunks: Iterable[bytes], bytes_max: int, *, at_cr: bool = False) -> It
 
     A line ends at LF, and also at a lone CR if `at_cr` is set.
     """
+    return chain.from_iterable(line_groups(chunks, bytes_max, at_cr=at_cr))
+
+
+def line_groups(chunks: Iterable[bytes], bytes_max: int, *, at_cr: bool) -> Iterator[list[bytes]]:
+    """Yield the result of `lines` in lists of bounded size, none of them empty."""
     partial = bytearray()
-    for chunk in _without_split_crlf(chunks) if at_cr else chunks:
-        for piece in chunk.splitlines(keepends=True) if at_cr else BytesIO(chunk):
-            is_complete = piece.endswith(b"\n") or (at_cr and piece.endswith(b"\r"))
-            if is_complete and not partial:
-                yield piece[: bytes_max + 1]
-                continue
-            partial += piece[: bytes_max + 1 - len(partial)]
-            if is_complete:
-                yield bytes(partial)
-                partial.clear()
+    ends = (b"\n", b"\r") if at_cr else b"\n"
+    pieces: Iterable[bytes] = (
+        chunk[at : at + _GROUP_BYTES]
+        for chunk in chunks
+        for at in range(0, len(chunk), _GROUP_BYTES)
+    )
+    for piece in filter(None, _without_split_crlf(pieces) if at_cr else pieces):
+        group = piece.splitlines(keepends=True) if at_cr else BytesIO(piece).readlines()
+        unfinished = b"" if piece.endswith(ends) else group.pop()
+        if len(piece) > bytes_max:
+            group = [line[: bytes_max + 1] for line in group]
+        if group and partial:
+            group[0] = bytes(partial) + group[0][: bytes_max + 1 - len(partial)]
+            partial.clear()
+        partial += unfinished[: bytes_max + 1 - len(partial)]
+        if group:
+            yield group
     if partial:
-        yield bytes(partial)
+        yield [bytes(partial)]
 
 
 def _without_split_crlf(chunks: Iterable[bytes]) -> Iterator[bytes]:

@@ -54,14 +54,24 @@ class ColumnSums:
             for notation in (0, 1)
         )
 
-    def _add_pending(self) -> None:
-        columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
-        for at, notation in list(self._sums):
-            if at < len(columns):
-                self._sums[at, notation] += _sum("\n".join(columns[at]), notation)
+    def add_columns(self, columns: Sequence[Sequence[str]], count: int) -> None:
+        """Add the next `count` rows, given by column."""
+        for at in {at for at, _ in self._sums if at < len(columns)}:
+            lines = "\n".join(columns[at])
+            notations = [notation for notation in (0, 1) if (at, notation) in self._sums]
+            is_alike = "." not in lines and "," not in lines
+            total = None
+            for notation in notations:
+                if total is None or not is_alike:
+                    total = _sum(lines, notation)
+                self._sums[at, notation] += total
                 if math.isnan(self._sums[at, notation]):
                     del self._sums[at, notation]
-        self._rows += len(self._pending)
+        self._rows += count
+
+    def _add_pending(self) -> None:
+        columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
+        self.add_columns(columns, len(self._pending))
         self._pending, self._pending_bytes = [], 0
 
 

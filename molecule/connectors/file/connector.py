@@ -25,14 +25,15 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 _BYTES_MAX: Final = 1024 * 1024 * 1024
-_BYTES_DEFAULT: Final = 64 * 1024 * 1024
+FILE_BYTES_DEFAULT: Final = 64 * 1024 * 1024
 _RECORD_BYTES_MAX: Final = 64 * 1024 * 1024
 _RECORD_BYTES_DEFAULT: Final = 1024 * 1024
 
 SIZE_LIMIT_FIELDS: Final[Mapping[str, Field]] = {
     "file_bytes_max": Field.integer(
-        "Maximum size in bytes of a file that is read into memory.",
-        default=_BYTES_DEFAULT,
+        "Maximum size in bytes of a file that is read. The default does not limit a read step "
+        "that outputs one document per record.",
+        default=FILE_BYTES_DEFAULT,
         minimum=1,
         maximum=_BYTES_MAX,
     ),

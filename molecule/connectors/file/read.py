@@ -1,11 +1,22 @@
 """The `file.read` operation, and the logic that it shares with FTP and SFTP."""
 
 import asyncio
+import math
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+)
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
+from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.formats.layouts import read_layout
@@ -14,15 +25,22 @@ from molecule.component.formats.records import (
     CHARSETS,
     COMPRESSIONS,
     FORMATS,
+    JSON_ITEMS_FIX,
     SINGLE_RECORD_FORMATS,
     BadRecord,
     ReadOptions,
+    ReadResult,
+    Record,
+    RecordBlock,
     UnreadableInput,
 )
+from molecule.component.formats.streaming.long_files import read_long
 from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.blocking_chunks import blocking_chunks
 from molecule.connectors.file.connector import (
+    FILE_BYTES_DEFAULT,
     File,
     SizeLimits,
     as_step_error,
@@ -36,6 +54,8 @@ from molecule.model.errors import InvalidConfig, StepError
 
 _CHUNK_BYTES: Final = 256 * 1024
 PART_BYTES: Final = 8 * 1024 * 1024
+DOWNLOAD_BYTES_MAX: Final = 2 * PART_BYTES
+"""A larger remote file is parsed while it arrives, if its records are held in batches."""
 _PARTS_MAX: Final = 1_024
 """The maximum number of chunks in a file that is stored in the cluster. The limit exists because
 every checkpoint lists all of them.
@@ -73,6 +93,7 @@ class BaseRead:
         self._compression = config.text("compression")
         self._members = members_pattern(config)
         self._layout = read_layout(self._format, config.anything("layout"))
+        self.reads_batches = self._format not in SINGLE_RECORD_FORMATS or self._layout is not None
         self.is_large = config.boolean("large")
         if self.is_large and (self._format, self._compression) != ("bytes", "none"):
             raise InvalidConfig(
@@ -86,30 +107,69 @@ class BaseRead:
         check_name(name)
         return Request(f"read {name}", {"path": name})
 
-    def reply(self, chunks: Iterable[bytes], name: str, client: SizeLimits) -> Reply:
-        """Parse `chunks` and return all records as a reply.
+    def builder_of(self, call: CallContext) -> ListBuilder | None:
+        """Return the builder that receives the records, or None if they are kept in memory."""
+        return call.list_builder if self.reads_batches else None
+
+    def bytes_max(self, client: SizeLimits, call: CallContext) -> float:
+        """Return the size limit of a file. The default limit protects only memory."""
+        is_unlimited = self.builder_of(call) and client.file_bytes_max == FILE_BYTES_DEFAULT
+        return math.inf if is_unlimited else client.file_bytes_max
+
+    def check_size(self, size_bytes: int, name: str, bytes_max: float) -> None:
+        """Raise `StepError` if a file is too large."""
+        if size_bytes > bytes_max:
+            is_one_json = self._format == "json" and self._layout is None
+            fix = "raise it or split the file" + (f"; {JSON_ITEMS_FIX}" if is_one_json else "")
+            raise StepError(
+                f"{name}: larger than {bytes_max} bytes (file_bytes_max); {fix}",
+                error_class=ErrorClass.LIMIT,
+                error_code="file_bytes_max",
+            )
+
+    def reply(
+        self,
+        chunks: Iterable[bytes],
+        name: str,
+        client: SizeLimits,
+        call: CallContext,
+        size_bytes: int,
+    ) -> Reply:
+        """Parse `chunks`, which are expected to have `size_bytes`, and return all records.
 
         Raises `StepError` if any record is invalid. An `OSError` from `chunks` propagates.
         """
-        bytes_max = (
-            client.file_bytes_max
-            if self._format in SINGLE_RECORD_FORMATS
-            else client.record_bytes_max
-        )
         declared = ReadOptions(
             self._format,
             self._charset,
             self._compression,
-            record_bytes_max=bytes_max,
+            client.record_bytes_max if self.reads_batches else client.file_bytes_max,
             layout=self._layout,
             members=self._members,
         )
         try:
-            values = tuple(_record_value(record, name) for record in read_all(chunks, declared))
+            if builder := self.builder_of(call):
+                records = read_long(_with_progress(chunks, size_bytes, builder), declared)
+                values, count = _build_list(records, name, builder), builder.count
+            else:
+                values = tuple(_valid(record, name).value for record in read_all(chunks, declared))
+                count = len(values)
         except UnreadableInput as error:
             raise data_error(f"{name}: {error}", field="path") from None
         warnings = "".join(f"; warning: {warning}" for warning in declared.report.warnings)
-        return Reply(values, f"{name}: {len(values)} records{warnings}")
+        return Reply(values, f"{name}: {count} records{warnings}")
+
+    async def streamed_reply(
+        self,
+        chunks: AsyncGenerator[bytes, None],
+        name: str,
+        client: SizeLimits,
+        call: CallContext,
+        size_bytes: int,
+    ) -> Reply:
+        """Parse a download while it arrives. Raises `TimeoutError` if the call's time is up."""
+        async with call.time_limit(), blocking_chunks(chunks) as source:
+            return await asyncio.to_thread(self.reply, source, name, client, call, size_bytes)
 
 
 @operation(
@@ -123,7 +183,7 @@ class BaseRead:
         errors=(
             "permanent: file not found, or access denied. data: invalid record, reported "
             "with its line. limit: content larger than `file_bytes_max` (8 GB with "
-            "`large`). transient.definite: disk error, or a large file changed during "
+            "`large`). transient.definite: disk error, or the file changed during "
             "the read."
         ),
         across_failover="The file is read again, and it may have changed.",
@@ -142,16 +202,30 @@ class FileRead(BaseRead):
         name = request.body["path"]
         call.before_send()
         try:
-            async with asyncio.timeout(call.timeout_s):
+            async with call.time_limit():
                 if self.is_large and call.keep is not None:
                     return await _store_file(client.resolve(name), name, call.keep)
-                return await asyncio.to_thread(self._read, client, name)
+                return await asyncio.to_thread(self._read, client, name, call)
         except OSError as error:  # Includes timeouts.
             raise as_step_error(error, name) from None
 
-    def _read(self, client: File, name: str) -> Reply:
-        chunks = _read_chunks(client.resolve(name), name, client.file_bytes_max)
-        return self.reply(chunks, name, client)
+    def _read(self, client: File, name: str, call: CallContext) -> Reply:
+        with open_regular_file(client.resolve(name), name) as file:
+            before = os.fstat(file.fileno())
+            chunks = self._chunks(file, name, self.bytes_max(client, call))
+            try:
+                return self.reply(chunks, name, client, call, before.st_size)
+            finally:
+                # A change also explains an invalid record, such as a row that is half written.
+                if self.builder_of(call) and _has_changed(file, before):
+                    raise changed_error(name)
+
+    def _chunks(self, file: BinaryIO, name: str, bytes_max: float) -> Iterator[bytes]:
+        size_bytes = 0
+        while chunk := file.read(_CHUNK_BYTES):
+            size_bytes += len(chunk)
+            self.check_size(size_bytes, name, bytes_max)
+            yield chunk
 
 
 async def store_parts(
@@ -176,19 +250,24 @@ def stored_reply(stored_file: Stored, name: str, *, is_unchanged: bool) -> Reply
     Raises `StepError` if the file changed while it was being read.
     """
     if not is_unchanged:
-        message = f"{name}: the file changed while it was being read"
-        raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="changed")
+        raise changed_error(name)
     return Reply((stored_file,), f"{name}: {stored_file.size_bytes} bytes")
 
 
-def check_size(size_bytes: int, name: str, bytes_max: int) -> None:
-    """Raise `StepError` if a file is too large to read into memory."""
-    if size_bytes > bytes_max:
-        raise StepError(
-            f"{name}: larger than {bytes_max} bytes (file_bytes_max); raise it or split the file",
-            error_class=ErrorClass.LIMIT,
-            error_code="file_bytes_max",
-        )
+def without_time_limit(call: CallContext) -> CallContext:
+    """Return the call with which to borrow a connection for `streamed_reply`, which is timed."""
+    return replace(call, timeout_s=math.inf, deadline=math.inf, rolling_timeouts=None)
+
+
+def changed_error(name: str) -> StepError:
+    """Return the error for a file that changed while it was being read."""
+    message = f"{name}: the file changed while it was being read"
+    return StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="changed")
+
+
+def _has_changed(file: BinaryIO, before: os.stat_result) -> bool:
+    after = os.fstat(file.fileno())
+    return (before.st_size, before.st_mtime_ns) != (after.st_size, after.st_mtime_ns)
 
 
 async def _store_file(
@@ -197,9 +276,7 @@ async def _store_file(
     with await asyncio.to_thread(open_regular_file, path, name) as file:
         before = os.fstat(file.fileno())
         stored_file = await store_parts(_read_parts(file), name, keep)
-        after = os.fstat(file.fileno())
-    is_unchanged = (before.st_size, before.st_mtime_ns) == (after.st_size, after.st_mtime_ns)
-    return stored_reply(stored_file, name, is_unchanged=is_unchanged)
+        return stored_reply(stored_file, name, is_unchanged=not _has_changed(file, before))
 
 
 async def _read_parts(file: BinaryIO) -> AsyncIterator[bytes]:
@@ -207,16 +284,27 @@ async def _read_parts(file: BinaryIO) -> AsyncIterator[bytes]:
         yield content
 
 
-def _record_value(record: Any, name: str) -> Any:
+def _valid(record: ReadResult, name: str) -> Record:
     if isinstance(record, BadRecord):
         raise data_error(f"{name}:{record.place}: {record.reason}", field="path")
-    return record.value
+    return record
 
 
-def _read_chunks(path: Path, name: str, bytes_max: int) -> Iterator[bytes]:
-    size_bytes = 0
-    with open_regular_file(path, name) as file:
-        while chunk := file.read(_CHUNK_BYTES):
-            size_bytes += len(chunk)
-            check_size(size_bytes, name, bytes_max)
-            yield chunk
+def _build_list(records: Iterable[ReadResult], name: str, builder: ListBuilder) -> tuple[Any, ...]:
+    for record in records:
+        if isinstance(record, RecordBlock):
+            builder.add_columns(record.value.columns or {}, len(record.value), record.size_bytes)
+        else:
+            valid = _valid(record, name)
+            builder.add(valid.value, valid.size_bytes)
+    return builder.finish()
+
+
+def _with_progress(
+    chunks: Iterable[bytes], size_bytes: int, builder: ListBuilder
+) -> Iterator[bytes]:
+    read_bytes = 0
+    for chunk in chunks:
+        read_bytes += len(chunk)
+        builder.share = read_bytes / max(size_bytes, read_bytes, 1)
+        yield chunk

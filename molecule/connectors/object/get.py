@@ -1,19 +1,21 @@
 """The `object.get` operation."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.file.read import (
+    DOWNLOAD_BYTES_MAX,
     FIELDS,
     PART_BYTES,
     BaseRead,
-    check_size,
+    changed_error,
     store_parts,
     stored_reply,
+    without_time_limit,
 )
 from molecule.connectors.object.connector import ObjectClient
 
@@ -48,7 +50,7 @@ _CHUNK_BYTES: Final = 256 * 1024
     ),
 )
 class ObjectGet(BaseRead):
-    """Downloads the whole object before parsing, so slow parsing does not stall the store."""
+    """Downloads an object or a range of it before parsing, so slow parsing does not stall the store."""
 
     async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
         """Return all records of the object; never return a partial result."""
@@ -64,10 +66,32 @@ class ObjectGet(BaseRead):
                     stored_file, name, is_unchanged=stored_file.size_bytes == meta["size"]
                 )
             response = await client.store.get_async(name)
-            check_size(response.meta["size"], name, client.file_bytes_max)
-            stream = response.stream(min_chunk_size=_CHUNK_BYTES)
-            chunks = [bytes(chunk) async for chunk in stream]
-            return await asyncio.to_thread(self.reply, chunks, name, client)
+            meta = response.meta
+            self.check_size(meta["size"], name, self.bytes_max(client, call))
+            if not self.builder_of(call) or meta["size"] <= DOWNLOAD_BYTES_MAX:
+                stream = response.stream(min_chunk_size=_CHUNK_BYTES)
+                chunks = [bytes(chunk) async for chunk in stream]
+            else:
+                chunks = None
+            del response  # Closes a body that was not read.
+        if chunks is not None:
+            return await asyncio.to_thread(self.reply, chunks, name, client, call, meta["size"])
+        async with client.slot_for_call(name, without_time_limit(call)) as state:
+            state.before_send()
+            parts = _read_all_parts(client.store, name, meta)
+            return await self.streamed_reply(parts, name, client, call, meta["size"])
+
+
+async def _read_all_parts(
+    store: "ObjectStore", name: str, meta: "ObjectMeta"
+) -> AsyncGenerator[bytes, None]:
+    """Yield the object in parts. Raises `StepError` if it changes."""
+    size_bytes = 0
+    async for part in _read_parts(store, name, meta):
+        size_bytes += len(part)
+        yield part
+    if size_bytes != meta["size"]:
+        raise changed_error(name)
 
 
 async def _read_parts(store: "ObjectStore", name: str, meta: "ObjectMeta") -> AsyncIterator[bytes]:

@@ -1,19 +1,22 @@
 """The `sftp.read` and `ftp.read` operations."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
+from molecule.connectors.file.connector import FileInfo
 from molecule.connectors.file.move import not_found_error
 from molecule.connectors.file.read import (
+    DOWNLOAD_BYTES_MAX,
     FIELDS,
     PART_BYTES,
     BaseRead,
-    check_size,
+    changed_error,
     store_parts,
     stored_reply,
+    without_time_limit,
 )
 from molecule.connectors.remote.connector import Login, RemoteFiles
 from molecule.model.document import DocumentRef
@@ -51,7 +54,6 @@ class RemoteRead(BaseRead):
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
         """Return all records of the file; never return a partial result."""
         name = request.body["path"]
-        chunks: list[bytes] = []
         async with client.session_for_call(call, name) as (login, fence):
             fence()
             file = await login.stat_file(name)
@@ -59,13 +61,34 @@ class RemoteRead(BaseRead):
                 raise not_found_error(name)
             if self.is_large and call.keep is not None:
                 return await _store_file(login, name, call.keep)
-            check_size(file.size, name, client.file_bytes_max)
-            size_bytes = 0
-            async for chunk in login.session.read(await login.resolve_file(name)):
-                size_bytes += len(chunk)
-                check_size(size_bytes, name, client.file_bytes_max)
-                chunks.append(chunk)
-        return await asyncio.to_thread(self.reply, chunks, name, client)
+            bytes_max = self.bytes_max(client, call)
+            self.check_size(file.size, name, bytes_max)
+            chunks = await self._download_if_small(login, name, file.size, client, call)
+        if chunks is not None:
+            return await asyncio.to_thread(self.reply, chunks, name, client, call, file.size)
+        async with client.session_for_call(without_time_limit(call), name) as (login, fence):
+            fence()
+            download = self._chunks(login, name, bytes_max, expected=await login.stat_file(name))
+            return await self.streamed_reply(download, name, client, call, file.size)
+
+    async def _download_if_small(
+        self, login: Login, name: str, size_bytes: int, client: RemoteFiles, call: CallContext
+    ) -> list[bytes] | None:
+        """Return the content, or None if it must be parsed while it arrives."""
+        if self.builder_of(call) and size_bytes > DOWNLOAD_BYTES_MAX:
+            return None
+        return [chunk async for chunk in self._chunks(login, name, client.file_bytes_max)]
+
+    async def _chunks(
+        self, login: Login, name: str, bytes_max: float, expected: FileInfo | None = None
+    ) -> AsyncGenerator[bytes, None]:
+        size_bytes = 0
+        async for chunk in login.session.read(await login.resolve_file(name)):
+            size_bytes += len(chunk)
+            self.check_size(size_bytes, name, bytes_max)
+            yield chunk
+        if expected is not None and expected != await login.stat_file(name):
+            raise changed_error(name)
 
 
 async def _store_file(

@@ -8,8 +8,9 @@ import csv
 from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import dropwhile
-from typing import Any
+from typing import Any, cast
 
+from molecule.component.formats.delimited.blocks import Block, BlockReader, LineBuffer
 from molecule.component.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.numbering import RowNumbers, legacy_records
@@ -39,26 +40,31 @@ def csv_records(
     """Yield each row as a mapping of column names to values.
 
     If `resumed` is set, the rows come from it, and `lines` only determines the table's structure.
+    If `lines` is a `LineBuffer`, regular rows come in blocks, and the record numbers are arbitrary.
     Raises `UnreadableInput` if the header is invalid or the structure is ambiguous.
     """
     if options.is_legacy:
         yield from legacy_records(lines, options, layout, resumed)
         return
+    buffer = lines if isinstance(lines, LineBuffer) else None
     if layout.first_row > 1:
         lines = dropwhile(lambda line: line[0] < layout.first_row, lines)
     numbers = RowNumbers(layout, options.record_bytes_max)
-    if resumed is None:
-        lines = numbers.track(lines, has_header=layout.has_header)
-    else:
+    if resumed is not None:
         resumed = numbers.track(resumed, has_header=False)
+    elif buffer is None:
+        lines = numbers.track(lines, has_header=layout.has_header)
     table, below_header = read_table(lines, options, layout)
-    rows: Iterable[Row] = RowReader(
+    reader = RowReader(
         resumed or below_header,
         table.dialect,
         table.widths,
         options.record_bytes_max,
         options.report.warn,
     )
+    rows: Iterable[Row | Block] = reader
+    if buffer is not None:
+        rows = BlockReader(buffer, table, layout, options.record_bytes_max).between(reader)
     if layout.footer_rows is None:
         whole = RowReader(below_header, table.dialect, table.widths, options.record_bytes_max)
         rows = _without_totals(rows, whole if resumed else None, table, options.report)
@@ -67,32 +73,42 @@ def csv_records(
     yield from link_parts(_RecordBuilder(table, options, layout).records(rows, numbers))
 
 
-def _without_footer(rows: Iterable[Row], count: int, table: Table) -> Iterator[Row]:
+def _without_footer(rows: Iterable[Row | Block], count: int, table: Table) -> Iterator[Row | Block]:
     held: deque[Row] = deque()
     for row in rows:
-        if not is_blank(row, table.dialect):
+        if isinstance(row, Block):
+            yield from (*held, row)
+            held.clear()
+        elif not is_blank(row, table.dialect):
             held.append(row)
             if len(held) > count:
                 yield held.popleft()
 
 
 def _without_totals(
-    rows: Iterable[Row], whole: Iterable[Row] | None, table: Table, report: ReadReport
-) -> Iterator[Row]:
+    rows: Iterable[Row | Block], whole: Iterable[Row] | None, table: Table, report: ReadReport
+) -> Iterator[Row | Block]:
     """Skip the last row if it holds the column sums.
 
     If `rows` starts at a resume point, `whole` holds all rows, and is read only to check the sums.
     """
-    sums, held = ColumnSums(len(table.names)), None
+    sums = ColumnSums(len(table.names))
+    held: Row | None = None
     blank_starts = {bytes([byte]) for byte in b" \t\r\n\x1a" + table.dialect.delimiter.encode()}
     try:
         for row in rows:
-            if row[1][:1] in blank_starts and len(table.names) > 1 and is_blank(row, table.dialect):
+            may_be_blank = not isinstance(row, Block) and row[1][:1] in blank_starts
+            if may_be_blank and len(table.names) > 1 and is_blank(cast("Row", row), table.dialect):
                 continue
             if held is not None:
                 sums.add(held[2], len(held[1]))
                 yield held
-            held = row
+            if isinstance(row, Block):
+                sums.add_columns(row.fields, len(row.records.value))
+                held = None
+                yield row
+            else:
+                held = row
     except UnreadableInput:
         if held is not None:
             yield held
@@ -135,12 +151,15 @@ class _RecordBuilder:
         ]
         self._unnamed = [at for at, name in enumerate(table.names) if not name]
 
-    def records(self, rows: Iterable[Row], numbers: RowNumbers) -> Iterator[ReadResult]:
+    def records(self, rows: Iterable[Row | Block], numbers: RowNumbers) -> Iterator[ReadResult]:
         """Yield a result for each row that is neither blank nor a comment."""
         names, dialect = self._table.names, self._table.dialect
         width, bytes_max = len(names), self._options.record_bytes_max
         is_plain = not (self._converted or self._unnamed or dialect.trim)
         for row in rows:
+            if isinstance(row, Block):
+                yield row.records
+                continue
             line, content, fields, error = row
             is_regular = len(fields) == width and fields[0].strip(" \t\x1a")
             if not is_regular and self._is_skipped(row):

@@ -12,12 +12,15 @@ Invariant: a row depends only on its own line and later ones, so reading can res
 
 import csv
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from molecule.component.formats.records import UnreadableInput
 from molecule.component.formats.text_input import NumberedLine, invalid_charset
+
+if TYPE_CHECKING:
+    from _csv import Reader
 
 LOOKAHEAD_BYTES: Final = 8 * 1024 * 1024
 """How far past the size limit of a row the search for a closing quote continues."""
@@ -66,14 +69,19 @@ def split_line(text: str, dialect: Dialect) -> tuple[list[str], bool]:
     if not dialect.quote or dialect.quote not in text:
         return text.rstrip("\r\n").split(dialect.delimiter), False
     # The reader consumes the second item only if it needs a closing quote.
-    reader = csv.reader(
-        (text, dialect.quote),
+    reader = csv_reader((text, dialect.quote), dialect)
+    return next(reader, []), reader.line_num > 1
+
+
+def csv_reader(lines: Iterable[str], dialect: Dialect) -> "Reader":
+    """Return a strict reader for a dialect that has a quote character."""
+    return csv.reader(
+        lines,
         delimiter=dialect.delimiter,
         quotechar=dialect.quote,
         skipinitialspace=dialect.trim and " " not in {dialect.delimiter, dialect.quote},
         strict=True,
     )
-    return next(reader, []), reader.line_num > 1
 
 
 class RowReader:
