@@ -9,6 +9,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
@@ -70,6 +71,9 @@ _CLEANUP_TIMEOUT_S: Final = 2.0
 _CLAIMED_OPTION: Final = "molecule_effect_key"
 """The execution option that holds the effect key which a transaction has claimed."""
 _ROWS_MAX: Final = 1_000_000
+_ROWS_DEFAULT: Final = 10_000
+_STREAM_TIMEOUT_S: Final = 24 * 3600
+"""The server's limit for a streamed statement, which frees the locks of a frozen worker."""
 
 
 def _cautions(settings: Config) -> tuple[str, ...]:
@@ -127,11 +131,14 @@ def _cautions(settings: Config) -> tuple[str, ...]:
                 "Maximum database connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
             ),
             "busy_timeout": Field.duration("How long to wait for a database lock.", default="5s"),
-            "rows_max": Field.integer(
-                "Fail if a query returns more than this many rows.",
-                default=10_000,
-                minimum=1,
-                maximum=_ROWS_MAX,
+            "rows_max": replace(
+                Field.integer(
+                    "Fail if a query returns more than this many rows. By default, `sql.query` "
+                    "with `rows: each` has no limit, and other results are limited to 10,000 rows.",
+                    minimum=1,
+                    maximum=_ROWS_MAX,
+                ),
+                required=False,
             ),
             "keep_effects": Field.duration(
                 "How long after an execution's start the database keeps its `exactly_once` "
@@ -149,7 +156,12 @@ class Sql:
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self.dialect: Dialect = _create_dialect(settings, credential)
-        self.rows_max = settings.integer("rows_max")
+        self.configured_rows_max = (
+            settings.integer("rows_max") if settings.has("rows_max") else None
+        )
+        self.rows_max = self.configured_rows_max or _ROWS_DEFAULT
+        """The limit for a result that is held in memory."""
+        self._cleanups: set[asyncio.Task[None]] = set()
         self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
         self._engine: AsyncEngine | None = None
         self._guard = guard_of(credential)
@@ -187,6 +199,7 @@ class Sql:
 
     async def close(self) -> None:
         """Close all pooled connections."""
+        await asyncio.gather(*self._cleanups)
         if self._engine is not None:
             await self._engine.dispose()
             self._engine = None
@@ -303,6 +316,43 @@ class Sql:
             raise self._classify_error(failure, committing=False) from failure
 
     @asynccontextmanager
+    async def streaming_read(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
+        """Provide a read-only connection whose default timeout starts again with each batch.
+
+        The block may use the driver directly, so any failure discards the connection.
+        """
+        # The timeouts of Oracle and SQL Server already apply to each round trip.
+        is_extended = call.rolling_timeouts and not isinstance(self.dialect, Oracle | SqlServer)
+        try:
+            async with self._time_limits(call, is_streaming=True), self._connection() as connection:
+                await self.dialect.begin_reading(
+                    connection, _STREAM_TIMEOUT_S if is_extended else _remaining_s(call)
+                )
+                call.before_send()
+                try:
+                    yield connection
+                except BaseException:
+                    await connection.invalidate()
+                    raise
+                await self.dialect.end_reading(connection)
+        except Exception as failure:
+            raise self._classify_error(failure, committing=False) from failure
+
+    def stop_mysql_query(self, session: int) -> None:
+        """Stop an abandoned query in the background, because a disconnect does not stop it."""
+
+        async def stop() -> None:
+            try:
+                async with asyncio.timeout(_CLEANUP_TIMEOUT_S), self._connection() as connection:
+                    await connection.exec_driver_sql(f"KILL QUERY {session:d}")
+            except Exception as error:  # noqa: BLE001 - the session has usually ended already
+                _log.debug("query_not_stopped", database=self._target, reason=str(error))
+
+        task = asyncio.create_task(stop())
+        self._cleanups.add(task)
+        task.add_done_callback(self._cleanups.discard)
+
+    @asynccontextmanager
     async def long_read(self, timeout_s: float) -> AsyncIterator["AsyncConnection"]:
         """Provide a read-only connection with a time limit per statement, and none in total.
 
@@ -372,7 +422,9 @@ class Sql:
             yield connection
 
     @asynccontextmanager
-    async def _time_limits(self, call: CallContext) -> AsyncIterator[None]:
+    async def _time_limits(
+        self, call: CallContext, *, is_streaming: bool = False
+    ) -> AsyncIterator[None]:
         """Apply the call's timeout and deadline, and a second timeout for the cleanup.
 
         After the first timeout, the library closes the connection gracefully, which takes seconds
@@ -381,10 +433,11 @@ class Sql:
         it is interrupted while closing.
         """
         is_file = isinstance(self.dialect, Sqlite)
+        is_rolling = is_streaming and call.rolling_timeouts is not None
         async with (
-            asyncio.timeout(None if is_file else call.timeout_s + _CLOSE_GRACE_S),
-            asyncio.timeout(call.timeout_s),
-            asyncio.timeout_at(call.deadline),
+            asyncio.timeout(None) if is_file else call.time_limit(_CLOSE_GRACE_S),
+            call.time_limit(),
+            asyncio.timeout_at(None if is_rolling else call.deadline),
         ):
             yield
 

@@ -1,15 +1,23 @@
 """The `sql.query` operation, which outputs the rows of a query as documents."""
 
+import time
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.component.batches.contract import SHORT_LIST_MAX
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql.batches.reading import read_all
+from molecule.connectors.sql.batches.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.rows import ROWS, read_rows, shape_output
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
-from molecule.model.errors import StepError
+from molecule.model.effect import Effect
+
+_LOOKUP_S_MAX: Final = 1.0
 
 
 @operation(
@@ -54,6 +62,11 @@ class SqlQuery:
     def __init__(self, config: Config) -> None:
         self._statement = Statement(config)
         self._rows = config.text("rows")
+        self.reads_batches = self._rows == "each"
+        self._is_lookup = False
+        """Whether the last result was short and quick. The next one is then fetched with fewer
+        round trips, and the query runs again as a stream if that result is long.
+        """
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
@@ -61,15 +74,30 @@ class SqlQuery:
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
-        async with client.read_only(call) as connection:
-            result = await client.dialect.run_statement(
-                connection, self._statement, request.body, client.rows_max + 1
-            )
-            rows = await read_rows(result, client.dialect, rows_max=client.rows_max)
-        if rows is None:
-            raise StepError(
-                f"the result has more than {client.rows_max} rows (rows_max)",
-                error_class=ErrorClass.LIMIT,
-                error_code="rows_max",
-            )
-        return Reply(shape_output(rows, self._rows), f"{len(rows)} rows")
+        builder, values = call.list_builder, request.body
+        if builder is None or not self.reads_batches:
+            rows = await _read_at_most(client, self._statement, values, call, client.rows_max)
+            if rows is None:
+                raise too_many_rows(client.rows_max)
+            return Reply(shape_output(rows, self._rows), f"{len(rows)} rows")
+        started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
+        try:
+            if was_lookup:
+                limit = min(client.rows_max, SHORT_LIST_MAX)
+                rows = await _read_at_most(client, self._statement, values, call, limit)
+                if rows is not None:
+                    count = len(rows)
+                    return Reply(tuple(rows), f"{count} rows")
+            output, count = await read_all(client, self._statement, values, call, builder=builder)
+            return Reply(output, f"{count} rows")
+        finally:
+            is_short = was_lookup if count is None else count <= SHORT_LIST_MAX
+            self._is_lookup = is_short and time.monotonic() - started_s < _LOOKUP_S_MAX
+
+
+async def _read_at_most(
+    client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext, limit: int
+) -> list[dict[str, Any]] | None:
+    async with client.read_only(call) as connection:
+        result = await client.dialect.run_statement(connection, statement, values, limit + 1)
+        return await read_rows(result, client.dialect, rows_max=limit)

@@ -1,5 +1,6 @@
 """Parse the fixed, parameterized statement of `sql.query` and `sql.execute`."""
 
+import copy
 import re
 from collections.abc import Callable
 from typing import Any, Final
@@ -25,17 +26,7 @@ class Statement:
         source = config.text("statement")
         self.summary = " ".join(source.split())[:_SUMMARY_LENGTH]
         """The statement on one line, truncated for display."""
-        self.source = source
-        self.is_select = _SELECT.match(_QUOTED.sub(" ", source)) is not None
-        matches = [match for match in _PLACEHOLDER.finditer(source) if match[1]]
-        starts = [*(match.start() for match in matches), len(source)]
-        self.head = source[: starts[0]]
-        """The SQL before the first placeholder."""
-        self.placeholders = [
-            (match[1], source[match.end() : end])
-            for match, end in zip(matches, starts[1:], strict=True)
-        ]
-        """The name of each placeholder, and the SQL between it and the next."""
+        self._parse(source)
         self._parameters: Expressions = config.expressions("parameters")
         placeholders = {name for name, _ in self.placeholders}
         parameter_names = set(self._parameters.items)
@@ -47,6 +38,31 @@ class Statement:
             )
         if ";" in _QUOTED.sub(" ", source).rstrip().rstrip(";"):
             raise InvalidConfig("statement: must be a single statement")
+
+    def _parse(self, source: str) -> None:
+        self.source = source
+        self.is_select = _SELECT.match(_QUOTED.sub(" ", source)) is not None
+        matches = [match for match in _PLACEHOLDER.finditer(source) if match[1]]
+        starts = [*(match.start() for match in matches), len(source)]
+        self.head = source[: starts[0]]
+        """The SQL before the first placeholder."""
+        self.placeholders = [
+            (match[1], source[match.end() : end])
+            for match, end in zip(matches, starts[1:], strict=True)
+        ]
+        """The name of each placeholder, and the SQL between it and the next."""
+
+    def within(self, before: str, after: str) -> "Statement":
+        """Return the statement without its terminator, between two pieces of SQL."""
+        outer = copy.copy(self)
+        outer._parse(f"{before}{without_terminator(self.source)}\n{after}")  # noqa: SLF001
+        return outer
+
+    def substitute(self, placeholder: Callable[[str], str]) -> str:
+        """Return the SQL for a driver, with `placeholder(name)` for each placeholder."""
+        return self.head + "".join(
+            placeholder(name) + following for name, following in self.placeholders
+        )
 
     def render(self, placeholder: Callable[[str], str] = ":{}".format) -> str:
         """Return the SQL for `sqlalchemy.text`, with `placeholder(name)` for each placeholder."""

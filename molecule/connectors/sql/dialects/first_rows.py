@@ -1,14 +1,32 @@
-"""Fetch only the first rows of a result, so that a huge result cannot exhaust a worker's memory."""
+"""Fetch only the first rows of a result, or stream it, so that it cannot exhaust memory."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 Result: TypeAlias = "CursorResult[Any] | FirstRows"
+
+SINK_OPTION: Final = "molecule_result_sink"
+"""The execution option that holds the `ResultSink` to which a statement's rows are streamed."""
+_MYSQL_TYPES: Final = {
+    1: "smallint",
+    2: "integer",
+    3: "bigint",
+    4: "real",
+    5: "double precision",
+    7: "timestamp with time zone",
+    9: "integer",
+    10: "date",
+    12: "timestamp without time zone",
+    246: "numeric",
+}
+"""The PostgreSQL type that holds every value of a MySQL type code, whether signed or not."""
 
 
 @dataclass(slots=True)
@@ -30,6 +48,12 @@ class FirstRows:
         return rows
 
 
+def sink_of(connection: "AsyncConnection") -> ResultSink | None:
+    """Return the sink that receives the connection's results, if they are streamed."""
+    blocking = connection.sync_connection
+    return blocking.get_execution_options().get(SINK_OPTION) if blocking else None
+
+
 async def execute(
     connection: "AsyncConnection",
     sql: str,
@@ -38,12 +62,15 @@ async def execute(
     *,
     must_disconnect: bool = False,
 ) -> Result:
-    """Run a statement, and fetch at most `limit` rows.
+    """Run a statement, and fetch at most `limit` rows, or stream all to the connection's sink.
 
     `must_disconnect` means that only closing the connection stops the server from sending the rest.
     """
     from sqlalchemy import text
 
+    if (sink := sink_of(connection)) is not None:
+        await _stream(connection, sql, values, sink, must_disconnect=must_disconnect)
+        return FirstRows((), ())
     if limit is None:
         return await connection.execute(text(sql), values)
 
@@ -60,3 +87,36 @@ async def execute(
         return first
 
     return await connection.run_sync(fetch)
+
+
+async def _stream(
+    connection: "AsyncConnection",
+    sql: str,
+    values: Mapping[str, Any],
+    sink: ResultSink,
+    *,
+    must_disconnect: bool,
+) -> None:
+    from sqlalchemy import text
+
+    await sink.restart()
+    driver: Any = (await connection.get_raw_connection()).driver_connection
+    options = {"stream_results": True}
+    result = await connection.run_sync(
+        lambda blocking: blocking.execute(text(sql), values, execution_options=options)
+    )
+    if not result.returns_rows:
+        return
+    names = list(map(str, result.keys()))
+    types = [""] * len(names)
+    if connection.dialect.name in ("mysql", "mariadb") and result.cursor is not None:
+        types = [_MYSQL_TYPES.get(column[1], "") for column in result.cursor.description]
+    try:
+        while rows := await connection.run_sync(lambda _: result.fetchmany(PAGE_ROWS)):
+            await sink.add_rows(names, types, rows)
+    except BaseException:
+        if must_disconnect:
+            driver.close()
+        elif not connection.invalidated:
+            await connection.run_sync(lambda _: result.close())
+        raise

@@ -8,6 +8,8 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connectors.sql.batches import postgresql_reads
+from molecule.connectors.sql.dialects import first_rows
 from molecule.connectors.sql.dialects.postgresql_types import TEXT, PostgresqlType, TypeCatalog
 from molecule.connectors.sql.dialects.postgresql_values import as_text
 from molecule.connectors.sql.statement import Statement, without_terminator
@@ -37,13 +39,19 @@ async def run_statement(
     statement: Statement,
     values: Mapping[str, Any],
     limit: int | None,
-) -> "CursorResult[Any]":
+) -> first_rows.Result:
     """Run a statement with its parameters."""
     from sqlalchemy import text
 
     types = await _parameter_types(connection, catalog, statement)
     texts = {name: _parameter_text(name, value, types[name]) for name, value in values.items()}
+    sink = first_rows.sink_of(connection)
+    if sink is not None and statement.is_select:
+        await postgresql_reads.read(connection, statement, types, texts, sink)
+        return first_rows.FirstRows((), ())
     sql = statement.render(lambda name: types[name].cast(name))
+    if sink is not None:
+        return await first_rows.execute(connection, sql, texts, None)
     if limit is not None and statement.is_select:
         # A cursor would also limit the rows, but it rules out a parallel plan.
         sql = f"SELECT * FROM (\n{without_terminator(sql)}\n) AS result LIMIT {limit}"  # noqa: S608 - the process's own statement

@@ -1,0 +1,67 @@
+"""Read a result of any length into a list builder, from one statement and so one snapshot."""
+
+import time
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.contract import CallContext
+from molecule.connectors.sql.batches.result_sink import ResultSink
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
+from molecule.connectors.sql.dialects.mysql import Mysql
+from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.statement import Statement
+from molecule.model.encoding.columns import Column
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_SQLITE_PROGRESS_STEPS: Final = 100_000
+
+
+async def read_all(
+    client: Sql,
+    statement: Statement,
+    values: Mapping[str, Any],
+    call: CallContext,
+    *,
+    builder: ListBuilder,
+    observe: Callable[[Mapping[str, Column]], None] | None = None,
+) -> tuple[tuple[Any, ...], int]:
+    """Return the values for the reply and the number of rows. `observe` sees every page."""
+    timeouts, until_s = call.rolling_timeouts, time.monotonic() + call.timeout_s
+
+    def extend_timeouts() -> None:
+        nonlocal until_s
+        if timeouts is not None:
+            timeouts.restart()
+            until_s = time.monotonic() + call.timeout_s
+
+    sink = ResultSink(
+        builder,
+        client.dialect.document_value,
+        rows_max=client.configured_rows_max,
+        on_page=extend_timeouts,
+        observe=observe,
+    )
+    session: int | None = None
+    try:
+        async with client.streaming_read(call) as connection:
+            if timeouts is not None and isinstance(client.dialect, Sqlite):
+                await _abort_sqlite_when(connection, lambda: time.monotonic() > until_s)
+            elif timeouts is not None and isinstance(client.dialect, Mysql):
+                session = (await connection.exec_driver_sql("SELECT CONNECTION_ID()")).scalar()
+            await connection.execution_options(**{SINK_OPTION: sink})
+            await client.dialect.run_statement(connection, statement, values)
+            session = None
+        return await sink.finish(), sink.count
+    finally:
+        sink.close()
+        if session is not None:
+            client.stop_mysql_query(session)
+
+
+async def _abort_sqlite_when(connection: "AsyncConnection", is_late: Callable[[], bool]) -> None:
+    driver: Any = (await connection.get_raw_connection()).driver_connection
+    await driver.set_progress_handler(is_late, _SQLITE_PROGRESS_STEPS)
