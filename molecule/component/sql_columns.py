@@ -27,6 +27,8 @@ _SHORT_YEAR: Final = re.compile(r"\s*-?[0-9]{1,3}(?![0-9])")
 _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
 _HUGEINT_DIGITS_MAX: Final = 38
+_PLAIN_CLASSES: Final = {type(None): "", bool: "BOOLEAN", float: "DOUBLE", str: "VARCHAR"}
+_PLAIN_DATE: Final = "[0-9]{4}[-+:.0-9TZ ]*"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,10 +39,17 @@ class Column:
     kind: str
     input_type: str
     convert: Callable[[Any], Any] | None = None
+    plain_text: str | None = ""
+    """A pattern for strings that need no conversion: empty for all strings, and None for none."""
+    takes_integers: bool = True
+    """Whether the digits of an integer need no conversion."""
 
     def cells(self, rows: Iterable[Mapping[str, Any]]) -> list[Any]:
         """Return this column's values from `rows`, converted for the database."""
-        values = [row.get(self.name) for row in rows]
+        return self.converted([row.get(self.name) for row in rows])
+
+    def converted(self, values: list[Any]) -> list[Any]:
+        """Return the values converted for the database."""
         if self.convert is None:
             return values
         return [None if value is None else self.convert(value) for value in values]
@@ -53,6 +62,19 @@ def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -
         for name, value in row.items():
             if name not in declared:
                 kinds.setdefault(name, set()).add(_kind(value))
+    return columns_of_types(kinds, declared)
+
+
+def types_of(values: Sequence[Any]) -> set[str]:
+    """Return the types of the values, for `columns_of_types`."""
+    classes = set(map(type, values))
+    if classes <= _PLAIN_CLASSES.keys():
+        return {_PLAIN_CLASSES[one] for one in classes}
+    return set(map(_kind, values))
+
+
+def columns_of_types(kinds: Mapping[str, set[str]], declared: Mapping[str, str]) -> list[Column]:
+    """Return the declared columns, then one for each other field and the types of its values."""
     columns = [_declared_column(name, kind) for name, kind in declared.items()]
     return columns + [_inferred_column(name, seen - {""}) for name, seen in kinds.items()]
 
@@ -107,7 +129,7 @@ def _inferred_column(name: str, seen: set[str]) -> Column:
     if kind == "HUGEINT":
         return Column(name, kind, "VARCHAR", str)
     if kind in {"JSON", "VARCHAR"}:
-        return Column(name, kind, "VARCHAR", _json if kind == "JSON" else _text)
+        return _text_column(name, kind)
     return Column(name, kind, kind)
 
 
@@ -115,10 +137,18 @@ def _declared_column(name: str, kind: str) -> Column:
     match = TYPES.fullmatch(kind)
     if kind in _INTEGER_TYPES or kind.startswith("DECIMAL"):
         places = int(match["places"] or 0) if match else 0
-        return Column(name, kind, "VARCHAR", _number_converter(name, kind, places))
+        plain = "-?[0-9]{1,38}" + (rf"(?:\.[0-9]{{1,{places}}})?" if places else "")
+        return Column(name, kind, "VARCHAR", _number_converter(name, kind, places), plain)
     if kind in _DATE_TYPES:
-        return Column(name, kind, "VARCHAR", _date_converter(name, kind))
-    return Column(name, kind, "VARCHAR", _json if kind == "JSON" else _text)
+        convert = _date_converter(name, kind)
+        return Column(name, kind, "VARCHAR", convert, _PLAIN_DATE, takes_integers=False)
+    return _text_column(name, kind)
+
+
+def _text_column(name: str, kind: str) -> Column:
+    if kind == "JSON":
+        return Column(name, kind, "VARCHAR", _json, plain_text=None)
+    return Column(name, kind, "VARCHAR", _text)
 
 
 def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]:

@@ -6,7 +6,7 @@ would truncate, round or alter raises a data error. Equal documents produce equa
 
 import datetime as dt
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from io import BytesIO
 from typing import Any, Final
@@ -24,13 +24,15 @@ _FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 _NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
 
 
-def excel_bytes(names: Sequence[str], rows: Sequence[Any], layout: ExcelLayout) -> bytes:
+def excel_bytes(
+    names: Sequence[str], rows: Iterable[Any], count: int, layout: ExcelLayout
+) -> bytes:
     """Return an .xlsx file with the columns `names`, in order. Raises `StepError` (data)."""
     try:
         import xlsxwriter
     except ImportError:
         raise missing_library_error("xlsxwriter") from None
-    if len(rows) + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
+    if count + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
         limit = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
         raise data_error(f"format excel: the data exceeds {limit}", field="format")
     output = BytesIO()

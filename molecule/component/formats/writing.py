@@ -1,8 +1,12 @@
 """Serialize document values in any supported format. Equal values produce equal bytes."""
 
 import codecs
-from collections.abc import Sequence
-from typing import Any
+import io
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import chain
+from typing import Any, Final
 
 import orjson
 
@@ -21,54 +25,139 @@ from molecule.component.formats.layouts import (
     ParquetLayout,
     XmlLayout,
 )
-from molecule.component.formats.parquet import parquet_bytes
+from molecule.component.formats.writers.parquet import write_parquet
 from molecule.component.formats.xml_writing import format_xml
 from molecule.expression.expression import data_error
+from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.rows import Rows
+
+BATCH_FORMATS: Final = ("json", "json_lines", "csv", "fixed_width", "xml", "excel", "parquet")
+"""The formats that `write_batches` supports."""
+_json_line: Final = partial(
+    orjson.dumps,
+    default=lossless_json.serializable,
+    option=orjson.OPT_PASSTHROUGH_SUBCLASS | orjson.OPT_APPEND_NEWLINE,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Table:
+    """The `count` rows of a file. `batches` may be called repeatedly, and yields no empty batch."""
+
+    count: int
+    batches: Callable[[], Iterable[Rows]]
+
+    def values(self) -> Iterator[list[Any]]:
+        """Yield the values of each batch."""
+        return map(Rows.values, self.batches())
 
 
 def write(
     value: Any, format_: str, *, charset: str = "utf-8", layout: Layout | None = None
 ) -> bytes:
     """Serialize `value`. Raises `StepError` (data) if the format cannot represent it."""
+    if isinstance(value, Stored):
+        raise data_error(
+            f"{value.name} is stored content of {value.size_bytes:,} bytes, which only a file, "
+            "object or HTTP step with `format: bytes` can write; use one, or split it first",
+            field="format",
+        )
     if format_ == "bytes":
         if isinstance(value, bytes):
             return value
         raise data_error("format bytes requires the value to be bytes", field="format")
     if format_ == "text":
         if isinstance(value, str):
-            return _encode(value, charset)
+            return b"".join(_encode([value], charset))
         raise data_error("format text requires the value to be a string", field="format")
+    if format_ == "json":
+        return _json(lossless_json.dumps, value)
+    values = value if isinstance(value, list) else [value]
+    if format_ == "json_lines":
+        return _json(_json_lines, values)
+    if isinstance(layout, EdiLayout):
+        return b"".join(_encode([format_edi(values, layout)], charset))
+    if isinstance(layout, Hl7Layout):
+        return hl7_bytes(values, layout, charset)
+    table = Table(len(values), lambda: [Rows(len(values), whole=Column(values))] if values else [])
+    pieces: list[bytes] = []
+    write_batches(table, format_, pieces.append, charset=charset, layout=layout)
+    return b"".join(pieces)
+
+
+def write_batches(
+    table: Table,
+    format_: str,
+    output: Callable[[bytes], None],
+    *,
+    charset: str,
+    layout: Layout | None,
+) -> None:
+    """Pass `output` the bytes that `write` returns for the list of all values, piece by piece."""
+    if isinstance(layout, ParquetLayout):
+        write_parquet(table.batches, layout, output)
+        return
+    for piece in _pieces(table, format_, charset, layout):
+        output(piece)
+
+
+def _pieces(table: Table, format_: str, charset: str, layout: Layout | None) -> Iterable[bytes]:
+    if format_ == "json":
+        return _json_array(table)
+    if format_ == "json_lines":
+        return (_json(_json_lines, values) for values in table.values())
+    if isinstance(layout, FixedLayout):
+        return _encode((format_fixed_width(values, layout) for values in table.values()), charset)
+    if isinstance(layout, XmlLayout):
+        texts = format_xml(table.values(), table.count, layout, charset)
+        return _encode(texts, charset, errors="xmlcharrefreplace")
+    if isinstance(layout, ExcelLayout):
+        names = _columns(_rows_to_check(table), layout.columns, format_)
+        return [excel_bytes(names, chain.from_iterable(table.values()), table.count, layout)]
+    return _encode(_csv(table, layout if isinstance(layout, CsvLayout) else CsvLayout()), charset)
+
+
+def _json(serialize: Callable[[Any], bytes], value: Any) -> bytes:
     try:
-        if format_ == "json":
-            return lossless_json.dumps(value)
-        rows = value if isinstance(value, list) else [value]
-        if format_ == "json_lines":
-            return b"".join(lossless_json.dumps(row) + b"\n" for row in rows)
+        return serialize(value)
     except orjson.JSONEncodeError as error:
         raise data_error(f"the value cannot be written as JSON: {error}", field="format") from None
-    return _write_rows(rows, format_, charset, layout)
 
 
-def _write_rows(rows: list[Any], format_: str, charset: str, layout: Layout | None) -> bytes:
-    if isinstance(layout, FixedLayout):
-        return _encode(format_fixed_width(rows, layout), charset)
-    if isinstance(layout, XmlLayout):
-        text = format_xml(rows, layout, charset)
-        return _encode(text, charset, errors="xmlcharrefreplace")
-    if isinstance(layout, EdiLayout):
-        return _encode(format_edi(rows, layout), charset)
-    if isinstance(layout, Hl7Layout):
-        return hl7_bytes(rows, layout, charset)
-    if isinstance(layout, ExcelLayout):
-        return excel_bytes(_columns(rows, layout.columns, format_), rows, layout)
-    if isinstance(layout, ParquetLayout):
-        return parquet_bytes(rows, layout)
-    layout = layout or CsvLayout()
-    return _encode(format_csv(_columns(rows, layout.columns, "csv"), rows, layout), charset)
+def _json_lines(values: list[Any]) -> bytes:
+    # Each line has a much larger buffer than it needs, so do not keep them all for a `join`.
+    content = io.BytesIO()
+    content.writelines(map(_json_line, values))
+    return content.getvalue()
 
 
-def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str]:
+def _json_array(table: Table) -> Iterator[bytes]:
+    yield b"["
+    for index, values in enumerate(table.values()):
+        yield (b"," if index else b"") + _json(lossless_json.dumps, values)[1:-1]
+    yield b"]"
+
+
+def _csv(table: Table, layout: CsvLayout) -> Iterator[str]:
+    names = _columns(_rows_to_check(table), layout.columns, "csv")
+    yield format_csv(names, [], layout)
+    without_header = replace(layout, has_header=False)
+    for values in table.values():
+        yield format_csv(names, values, without_header)
+
+
+def _rows_to_check(table: Table) -> Iterator[Any]:
+    """Yield the rows. A batch with only strings and integers is represented by one empty row."""
+    for rows in table.batches():
+        if rows.columns and all(column.kind is not Kind.ANY for column in rows.columns.values()):
+            yield dict.fromkeys(rows.columns)
+        else:
+            yield from rows.values()
+
+
+def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list[str]:
     """Return the declared column names, or else all field names in order of appearance."""
     names: dict[str, None] = dict.fromkeys(declared)
     for row in rows:
@@ -94,13 +183,17 @@ def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str
     return list(names)
 
 
-def _encode(text: str, charset: str, errors: str = "strict") -> bytes:
+def _encode(texts: Iterable[str], charset: str, errors: str = "strict") -> Iterator[bytes]:
+    if charset == "utf-16":  # Python's default byte order depends on the machine.
+        yield codecs.BOM_UTF16_LE
+        encoder = codecs.getincrementalencoder("utf-16-le")()
+    else:
+        encoder = codecs.getincrementalencoder(charset)(errors)
     try:
-        if charset == "utf-16":  # Python's default byte order depends on the machine.
-            return codecs.BOM_UTF16_LE + text.encode("utf-16-le")
-        return text.encode(charset, errors)
+        yield from map(encoder.encode, texts)
+        yield encoder.encode("", final=True)
     except UnicodeEncodeError as error:
-        character = text[error.start]
+        character = error.object[error.start]
         raise data_error(
             f"the character {character!r} cannot be encoded in {charset}", field="charset"
         ) from None

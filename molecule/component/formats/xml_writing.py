@@ -4,7 +4,7 @@ Key order does not survive storage, so children are written in the order of `lay
 sorted by name. Equal documents therefore produce equal bytes.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from molecule.component.formats import decimal_strings
@@ -17,19 +17,31 @@ _XML_CHARSET_NAMES: Final = {"cp437": "IBM437", "cp850": "IBM850"}
 """Charsets whose name in an XML declaration differs from ours."""
 
 
-def format_xml(rows: list[Any], layout: XmlLayout, charset: str) -> str:
-    """Format the rows as record elements, nested in the ancestors from `layout.record`.
+def format_xml(
+    batches: Iterable[list[Any]], count: int, layout: XmlLayout, charset: str
+) -> Iterator[str]:
+    """Yield `count` rows as record elements, nested in the ancestors from `layout.record`.
 
     Raises `StepError` (data). Characters outside the charset can occur in text, but never in names.
     """
     writer = _Writer(layout, charset)
     *ancestors, record = layout.record
-    if not ancestors and len(rows) != 1:
+    if not ancestors and count != 1:
         message = (
-            f"{len(rows)} documents need an enclosing root element; use a path such as "
+            f"{count} documents need an enclosing root element; use a path such as "
             f"`record: ROOT/{record}`"
         )
         raise data_error(f"layout.record: {message}", field="format")
+    yield f'<?xml version="1.0" encoding="{_XML_CHARSET_NAMES.get(charset, charset)}"?>\n'
+    end_tags = [] if count else [_format_tree([], writer, ancestors, record)]
+    for index, rows in enumerate(batches):
+        text, *names = _format_tree(rows, writer, ancestors, record).rsplit("</", len(ancestors))
+        end_tags = [f"</{name}" for name in names]
+        yield text.split(">", len(ancestors))[-1] if index else text
+    yield "".join(end_tags) + "\n"
+
+
+def _format_tree(rows: list[Any], writer: "_Writer", ancestors: list[str], record: str) -> str:
     try:
         root = parent = None
         for name in ancestors:
@@ -41,9 +53,8 @@ def format_xml(rows: list[Any], layout: XmlLayout, charset: str) -> str:
             writer.fill(element, record, row, depth=1)
     except ValueError as error:
         raise data_error(f"format xml: {error}", field="format") from None
-    encoding_name = _XML_CHARSET_NAMES.get(charset, charset)
     content: str = import_etree().tostring(root, encoding="unicode")
-    return f'<?xml version="1.0" encoding="{encoding_name}"?>\n{content}\n'
+    return content
 
 
 class _Writer:

@@ -29,7 +29,8 @@ from molecule.connectors.file.directories import (
     open_no_follow,
     sync_parents,
 )
-from molecule.model.document import Document
+from molecule.connectors.file.outgoing import Outgoing
+from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 
@@ -54,6 +55,7 @@ class BaseWrite:
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     path_field = "path"
+    streams_content = True
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
@@ -68,12 +70,17 @@ class BaseWrite:
         name = self._path.text(document, context.names)
         check_name(name)
         value = self._content.value(document, context.names) if self._content else document.value
-        content = writing.write(value, self._format, charset=self._charset, layout=self._layout)
+        content: bytes | Stored = value
+        if not isinstance(value, Stored) or self._format != "bytes":
+            content = writing.write(value, self._format, charset=self._charset, layout=self._layout)
         return Request(f"write {name}", {"path": name, "content": content})
 
     def file_output(self, request: Request) -> FileOutput:
         """Return the file that the request writes."""
-        return FileOutput(request.body["path"], request.body["content"])
+        content = request.body["content"]
+        if isinstance(content, Stored):
+            content = " ".join(part.digest for part in content.parts).encode()
+        return FileOutput(request.body["path"], content)
 
 
 @operation(
@@ -108,13 +115,13 @@ class FileWrite(BaseWrite):
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
         """Write the file and make its content and name durable."""
-        name, content = request.body["path"], request.body["content"]
+        name, content = request.body["path"], Outgoing(request.body["content"], call)
         temporary = temporary_name(call.effect_key, name)
         folder = None
         try:
-            async with asyncio.timeout(call.timeout_s):
+            async with call.time_limit():
                 path, folder = await asyncio.to_thread(open_destination, client, name)
-                await asyncio.to_thread(_write_temporary, folder, temporary, content)
+                await _write_temporary(folder, temporary, content)
             call.before_send()
             # Run on the event loop, so that nothing can intervene between the fencing check and the
             # rename.
@@ -128,7 +135,7 @@ class FileWrite(BaseWrite):
                     call.before_send()
                     (folder.path / temporary).unlink()
             raise as_step_error(error, name) from None
-        return Reply(detail=f"{name}: {len(content)} bytes")
+        return Reply(detail=f"{name}: {content.size_bytes} bytes")
 
 
 def temporary_name(key: str, name: str) -> str:
@@ -151,11 +158,24 @@ def open_destination(client: File, name: str) -> tuple[Path, PinnedFolder]:
     return path, folder
 
 
-def _write_temporary(folder: PinnedFolder, name: str, content: bytes) -> None:
+async def _write_temporary(folder: PinnedFolder, name: str, content: Outgoing) -> None:
+    offset, size_bytes = 0, content.size_bytes
+    async for chunk in content.chunks():
+        await asyncio.to_thread(_write_chunk, folder, name, chunk, offset, size_bytes)
+        offset += len(chunk)
+
+
+def _write_chunk(
+    folder: PinnedFolder, name: str, chunk: bytes, offset: int, size_bytes: int
+) -> None:
     # Do not truncate on open. A thread of an earlier attempt may resume late, which is harmless
-    # only if it just writes the same bytes.
-    with os.fdopen(open_no_follow(folder.path / name, os.O_WRONLY | os.O_CREAT), "wb") as file:
-        file.write(content)
-        file.truncate()
+    # only if it just writes the same bytes. Only the first chunk creates the file, so that a file
+    # which was deleted meanwhile fails the write instead of getting a hole.
+    flags = os.O_WRONLY if offset else os.O_WRONLY | os.O_CREAT
+    with os.fdopen(open_no_follow(folder.path / name, flags), "wb") as file:
+        file.seek(offset)
+        file.write(chunk)
+        if file.tell() == size_bytes:
+            file.truncate()
         file.flush()
         os.fsync(file.fileno())

@@ -6,7 +6,7 @@ from typing import Any, Final
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
 from molecule.expression.expression import data_error, format_value
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 
 FROM: Final = Field.texts(
     "Document field that holds the input, or a list of names for a nested field. "
@@ -50,6 +50,13 @@ def emit_result(document: Document, result: str | bytes) -> Emit:
 def input_value(document: Document, names: tuple[str, ...]) -> Any:
     """Return the value at the path `names`. Raises a `data` error if there is none."""
     value = document.value
+    if isinstance(value, Stored):
+        raise data_error(
+            f"from: {value.name} has {value.size_bytes:,} bytes and is stored in parts, but this "
+            "step needs its input in memory; make smaller documents, for example with `size` on "
+            "`combine`",
+            field="from",
+        )
     for depth, name in enumerate(names):
         if not isinstance(value, dict) or name not in value:
             path = " / ".join(names[: depth + 1])

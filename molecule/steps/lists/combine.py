@@ -3,14 +3,17 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from molecule.component.batches.contract import LongList
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
-from molecule.component.formats.writing import write
+from molecule.component.formats.writers.file_sink import FileSink
+from molecule.component.formats.writing import BATCH_FORMATS, Table, write, write_batches
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
+from molecule.steps.lists.combine_groups import groups_of
 
 _SIZE_MAX: Final = 100_000
 
@@ -71,6 +74,28 @@ class Combine:
         positions = {document.id: index for index, document in enumerate(documents)}
         batches.sort(key=lambda batch: positions[batch[0].id])
         return [Emit(None, self._merge(batch)) for batch in batches]
+
+    @property
+    def takes_long_lists(self) -> bool:
+        """Whether the output is a file that can be written in pieces, or lists of bounded size."""
+        if self._format is None:
+            return self._size > 0 and self._by is None
+        return self._format in BATCH_FORMATS
+
+    def process_long_list(self, source: LongList) -> Iterator[Document]:
+        """Yield the documents of `process_list`, with large files as stored content."""
+        sink = FileSink(source.keep)
+        for group, batches in groups_of(source, self._by, self._size):
+            if self._format is None:
+                values = [value for rows in batches() for value in rows.values()]
+                yield Document(group.id, values, "application/json", group.properties)
+                continue
+            table = Table(group.count, batches)
+            write_batches(
+                table, self._format, sink.write, charset=self._charset, layout=self._layout
+            )
+            content = sink.finish(f"the combined {self._format} file")
+            yield Document(group.id, content, MEDIA_TYPES[self._format], group.properties)
 
     def _batches(self, group: list[Document]) -> Iterator[list[Document]]:
         size = self._size or len(group)

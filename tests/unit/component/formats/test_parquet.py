@@ -124,7 +124,7 @@ def test_damage_is_told() -> None:
 
 
 def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "fsspec.implementations.memory", None)
+    monkeypatch.setitem(sys.modules, "duckdb", None)
     with pytest.raises(StepError, match=r"with the `parquet` extra") as raised:
         written([{"a": 1}])
     assert raised.value.error_code == "missing_library"

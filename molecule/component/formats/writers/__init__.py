@@ -1,0 +1,1 @@
+"""Write a list of any length as one file, one batch at a time."""

@@ -1,0 +1,150 @@
+"""A DuckDB database whose input files are produced on demand and whose output is a callback.
+
+Invariant: the database has no other external access, and writes nothing to disk.
+"""
+
+import io
+import threading
+from collections.abc import Callable, Iterator
+from functools import cache
+from typing import Any, Final, Self, TypeVar
+
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import install_hint
+
+_PROTOCOL: Final = "batches"
+OUTPUT_PATH: Final = f"{_PROTOCOL}://output"
+_SETTINGS: Final[dict[str, Any]] = {
+    "allow_community_extensions": "false",
+    "autoinstall_known_extensions": "false",
+    "autoload_known_extensions": "false",
+    "python_enable_replacements": "false",
+    "temp_directory": "",
+    "threads": "1",
+    "memory_limit": "512MB",
+}
+_LOCKDOWN_SQL: Final = f"""
+SET TimeZone = 'UTC';
+SET enable_external_file_cache = false;
+SET allowed_directories = ['{_PROTOCOL}://'];
+SET enable_external_access = false;
+SET lock_configuration = true;
+"""
+_INPUTS_KEPT: Final = 2
+_Result = TypeVar("_Result")
+
+
+def input_path(index: int) -> str:
+    """Return the path under which a statement reads an input."""
+    return f"{_PROTOCOL}://{index}"
+
+
+class StreamingDatabase:
+    """A context manager for the database. Reading the inputs in order is fastest."""
+
+    def __init__(
+        self, inputs: Callable[[], Iterator[bytes]], write: Callable[[bytes], None]
+    ) -> None:
+        try:
+            import duckdb
+
+            files = _file_system_class()(skip_instance_cache=True)
+        except ImportError:
+            raise StepError(
+                "format parquet requires the duckdb and fsspec libraries on this node; "
+                f"{install_hint('parquet')}",
+                error_class=ErrorClass.PERMANENT,
+                error_code="missing_library",
+            ) from None
+        self.error = duckdb.Error
+        self._streams = files.streams = _Streams(inputs, write)
+        self._database = duckdb.connect(":memory:", config=_SETTINGS)
+        self._database.register_filesystem(files)
+        self._database.execute(_LOCKDOWN_SQL)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._database.close()
+
+    def execute(self, statement: str) -> None:
+        """Execute a statement. An exception of the inputs or the output is raised unchanged."""
+        try:
+            self._database.execute(statement)
+        finally:
+            if self._streams.failure is not None:
+                raise self._streams.failure from None
+
+
+class _Streams:
+    """The inputs and the output, and their first exception, which DuckDB would turn into text."""
+
+    def __init__(
+        self, inputs: Callable[[], Iterator[bytes]], write: Callable[[bytes], None]
+    ) -> None:
+        self._inputs, self._write = inputs, write
+        self._remaining = enumerate(inputs())
+        self._recent: dict[int, bytes] = {}
+        self._lock = threading.Lock()
+        self.failure: BaseException | None = None
+
+    def read(self, path: str) -> bytes:
+        return self._guarded(lambda: self._input(int(path.rpartition("/")[2])))
+
+    def write(self, content: bytes) -> None:
+        self._guarded(lambda: self._write(content))
+
+    def _input(self, wanted: int) -> bytes:
+        if wanted < min(self._recent, default=0):
+            self._remaining, self._recent = enumerate(self._inputs()), {}
+        while wanted not in self._recent:
+            index, content = next(self._remaining)
+            self._recent[index] = content
+            self._recent.pop(index - _INPUTS_KEPT, None)
+        return self._recent[wanted]
+
+    def _guarded(self, work: Callable[[], _Result]) -> _Result:
+        with self._lock:
+            if self.failure is not None:
+                raise OSError("an earlier read or write has failed")
+            try:
+                return work()
+            except BaseException as error:
+                self.failure = error
+                raise
+
+
+class _Output(io.RawIOBase):
+    def __init__(self, streams: _Streams) -> None:
+        self._streams = streams
+
+    def write(self, content: Any) -> int:
+        self._streams.write(bytes(content))
+        return len(content)
+
+
+@cache
+def _file_system_class() -> Any:
+    from fsspec import AbstractFileSystem
+
+    class BatchFiles(AbstractFileSystem):  # type: ignore[misc]
+        protocol = _PROTOCOL
+        streams: _Streams
+
+        def open(self, path: str, mode: str = "rb", *_: Any, **__: Any) -> io.IOBase:
+            return io.BytesIO(self.streams.read(path)) if "r" in mode else _Output(self.streams)
+
+        def glob(self, path: str, *_: Any, **__: Any) -> list[str]:
+            return [path]
+
+        def size(self, path: str) -> int:
+            return len(self.streams.read(path))
+
+        def info(self, path: str, **_: Any) -> dict[str, Any]:
+            if not path.rpartition("/")[2].isdigit():
+                raise FileNotFoundError(path)
+            return {"name": path, "type": "file"}
+
+    return BatchFiles

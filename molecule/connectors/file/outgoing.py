@@ -1,0 +1,35 @@
+"""The content of a file that is being written, which may be larger than memory."""
+
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+
+from molecule.component.contract import CallContext
+from molecule.expression.expression import data_error
+from molecule.model.document import Stored
+
+
+@dataclass(frozen=True, slots=True)
+class Outgoing:
+    """A file's bytes or stored content, and the call that writes it."""
+
+    content: bytes | Stored
+    call: CallContext | None = None
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of the whole file."""
+        return self.content.size_bytes if isinstance(self.content, Stored) else len(self.content)
+
+    async def chunks(self) -> AsyncIterator[bytes]:
+        """Yield at least one chunk. A default timeout starts again after each stored one."""
+        if not isinstance(self.content, Stored):
+            yield self.content
+            return
+        if self.call is None or self.call.fetch is None:
+            raise data_error("stored content can be written only by a cluster")
+        if not self.content.parts:
+            yield b""
+        for part in self.content.parts:
+            yield await self.call.fetch(part)
+            if self.call.rolling_timeouts is not None:
+                self.call.rolling_timeouts.restart()
