@@ -22,16 +22,28 @@ def evaluate_column(
     return Column(evaluated.values, declared=copied.declared if copied else ""), evaluated.errors
 
 
+def evaluate_columns(
+    expressions: Expressions, rows: Rows, names: Names
+) -> tuple[list[Column], dict[int, StepError]]:
+    """Return a column for each expression, and the first error of each row."""
+    columns: list[Column] = []
+    errors: dict[int, StepError] = {}
+    for expression in expressions.items.values():
+        column, failed = evaluate_column(expression, rows, names)
+        columns.append(column)
+        errors = {**failed, **errors}
+    return columns, errors
+
+
 def map_rows(expressions: Expressions, rows: Rows, names: Names) -> RowsOutcome:
     """Return the rows with the objects that the expressions build as their values."""
     columns: dict[str, Column] = {}
-    errors: dict[int, StepError] = {}
-    for name, expression in expressions.items.items():
-        column, failed = evaluate_column(expression, rows, names)
-        errors = {**failed, **errors}
-        if name.endswith("[]"):
-            column = Column(list(map(_as_list, column.values)))
-        columns[name.removesuffix("[]")] = column
+    evaluated, errors = evaluate_columns(expressions, rows, names)
+    for name, column in zip(expressions.items, evaluated, strict=True):
+        is_list = name.endswith("[]")
+        columns[name.removesuffix("[]")] = (
+            Column(list(map(_as_list, column.values))) if is_list else column
+        )
     mapped = rows.with_columns(columns)
     if errors:
         mapped = mapped.where([index not in errors for index in range(len(rows))])

@@ -1,25 +1,38 @@
 """The `aggregate` step: group documents and compute one summary document per group."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from decimal import Decimal
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby, islice, repeat
+from operator import itemgetter
 from typing import Any, Final
 
 import orjson
 
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import BATCH_ROWS, LongList
+from molecule.component.batches.external_sort import ExternalSort, Record
+from molecule.component.batches.mapping import evaluate_columns
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.exact_numbers import decimal_of, document_value, exact_sum, quotient
+from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, data_error, format_value
+from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import ExactNumber
-from molecule.model.errors import InvalidConfig
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 
-_FUNCTIONS: Final = ("sum", "min", "max", "average", "first", "last", "list")
-_WITH_NULL: Final = ("first", "last", "list")
+_JSON: Final = "application/json"
+_NAME, _POSITION, _ID, _PROPERTIES, _KEY, _OPERANDS = range(6)
+"""The items of a document's record. `_NAME` is the key as JSON. The operands are one for each
+output field, and then the document's value if there is a `to`.
+"""
+_ACCUMULATOR_BYTES: Final = 100
 
 
 @step(
@@ -114,10 +127,12 @@ class Aggregate:
     values is omitted.
     """
 
+    takes_long_lists = True
+
     def __init__(self, config: Config) -> None:
         self._by = config.expressions("by")
         self._count = config.optional_text("count")
-        self._functions = {name: config.expressions(name) for name in _FUNCTIONS}
+        self._functions = {name: config.expressions(name) for name in FUNCTIONS}
         self._to = config.expressions("to")
         columns = [*self._by.items, *([self._count] if self._count else ())]
         columns += [name for function in self._functions.values() for name in function.items]
@@ -127,31 +142,62 @@ class Aggregate:
             )
         output_names = [*columns, *(name.removesuffix("[]") for name in self._to.items)]
         if len(output_names) == len(self._by.items):
-            raise InvalidConfig("aggregate needs count, to or one of " + ", ".join(_FUNCTIONS))
+            raise InvalidConfig("aggregate needs count, to or one of " + ", ".join(FUNCTIONS))
         if duplicates := sorted({name for name in output_names if output_names.count(name) > 1}):
             raise InvalidConfig(f"more than one output field is named {duplicates[0]}")
+        self._outputs = [
+            (name, FUNCTIONS[function], expression.field)
+            for function, expressions in self._functions.items()
+            for name, expression in expressions.items.items()
+        ]
+        self._keeps_operands = bool(self._to.items or self._functions["list"].items)
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
         """Emit one document per group."""
-        groups: dict[bytes, _Group] = {}
+        members: dict[str, list[Record]] = defaultdict(list)
         for index, document in enumerate(documents):
-            key = self._key(document, index, context)
-            name = lossless_json.dumps(key, option=orjson.OPT_SORT_KEYS)
-            group = groups.setdefault(name, _Group(key, index))
-            group.values.append(document.value)
-            for function, expressions in self._functions.items():
-                if expressions.items:
-                    contributions = expressions.values(document, context.names_of(index))
-                    group.add(function, contributions)
-        return [
-            Emit(None, self._summarize(documents[group.first], group, context))
-            for group in groups.values()
-        ]
+            record = self._record(document, index, context.names_of(index))
+            members[record[_NAME]].append(record)
+        emitted = []
+        for records in members.values():
+            first, group = records[0], self._new_group(records[0])
+            group.add(records)
+            value = self._summarize(group, context.names_of(first[_POSITION]))
+            emitted.append(Emit(None, Document(first[_ID], value, _JSON, first[_PROPERTIES])))
+        return emitted
 
-    def _key(self, document: Document, index: int, context: StepContext) -> dict[str, Any]:
-        if not self._by.items:
-            return {}
-        key = self._by.values(document, context.names_of(index))
+    def process_long_list(self, source: LongList) -> Iterator[Rows]:
+        """Keep the first groups in memory, and sort the documents of the others by their key."""
+        groups: dict[str, _Group] = {}
+        overflow = ExternalSort(source.spill)
+        free_bytes = 0 if self._keeps_operands else external_sort.MEMORY_BYTES_MAX
+        position = record_bytes = 0
+        for rows in source.batches():
+            records, record_bytes = self._records(rows, position, source.context(rows).names)
+            position += len(rows)
+            if groups or free_bytes > 0:
+                members: dict[str, list[Record]] = defaultdict(list)
+                for record in records:
+                    members[record[_NAME]].append(record)
+                records = []
+                state_bytes = record_bytes + _ACCUMULATOR_BYTES * len(self._outputs)
+                for name, part in members.items():
+                    if name not in groups and free_bytes > 0:
+                        groups[name] = self._new_group(part[0])
+                        free_bytes -= external_sort.memory_bytes(1, state_bytes)
+                    if name in groups:
+                        groups[name].add(part)
+                    else:
+                        records += part
+            overflow.add(records, record_bytes)
+        summaries = ExternalSort(source.spill)
+        self._summarize_all(groups.values(), source, summaries, record_bytes)
+        groups.clear()
+        self._summarize_all(self._sorted_groups(overflow), source, summaries, overflow.record_bytes)
+        return summaries.documents()
+
+    def _record(self, document: Document, position: int, names: Names) -> Record:
+        key = self._by.values(document, names) if self._by.items else {}
         for name, expression in self._by.items.items():
             if name not in key:
                 raise data_error(
@@ -159,94 +205,123 @@ class Aggregate:
                     f"document {document.id}",
                     field=expression.field,
                 )
-        return key
-
-    def _summarize(self, document: Document, group: "_Group", context: StepContext) -> Document:
-        value = dict(group.key)
-        if self._count:
-            value[self._count] = len(group.values)
-        for function, expressions in self._functions.items():
-            for name, expression in expressions.items.items():
-                result = _apply_function(
-                    function, group.operands.get((function, name), []), expression.field
-                )
-                if result is not NOTHING:
-                    value[name] = result
+        operands = []
+        for expressions in self._functions.values():
+            if expressions.items:
+                values = expressions.values(document, names)
+                operands += [values.get(name, NOTHING) for name in expressions.items]
         if self._to.items:
-            names = context.names_of(group.first)
-            value |= self._to.of(group.values, document.properties, names)
-        return Document(document.id, value, "application/json", document.properties)
+            operands.append(document.value)
+        cells = tuple(key.values())
+        return (_key_name(cells), position, document.id, document.properties, cells, *operands)
 
-
-@dataclass(slots=True)
-class _Group:
-    """The values accumulated for one group. Only `process_list` appends to them."""
-
-    key: dict[str, Any]
-    first: int
-    values: list[Any] = field(default_factory=list)
-    operands: dict[tuple[str, str], list[Any]] = field(default_factory=dict)
-
-    def add(self, function: str, contributions: Mapping[str, Any]) -> None:
-        """Record the values that one document contributes to an aggregate function."""
-        for name, value in contributions.items():
-            if value is not None or function in _WITH_NULL:
-                self.operands.setdefault((function, name), []).append(value)
-
-
-def _apply_function(function: str, values: list[Any], where: str) -> Any:
-    """Apply an aggregate function to a group's values. Returns `NOTHING` if there is no result."""
-    match function:
-        case "list":
-            return values
-        case "sum":
-            return document_value(_sum(values, where), as_text=_has_text(values))
-        case _ if not values:
-            return NOTHING
-        case "first":
-            return values[0]
-        case "last":
-            return values[-1]
-        case "average":
-            return quotient(_sum(values, where), len(values), as_text=_has_text(values))
-        case _:
-            order = _comparable(values, where)
-            best = min if function == "min" else max
-            return values[best(range(len(values)), key=order.__getitem__)]
-
-
-def _sum(values: list[Any], where: str) -> Decimal:
-    numbers = []
-    for value in values:
-        number = decimal_of(value)
-        if number is None:
-            raise data_error(
-                f"{where}: must return numbers, but returned {format_value(value)}", field=where
+    def _records(self, rows: Rows, position: int, names: Names) -> tuple[list[Record], int]:
+        """Return what `_record` does for each row, and the size of a record as JSON."""
+        keys, errors = evaluate_columns(self._by, rows, names)
+        operands: list[Column] = []
+        for expressions in self._functions.values():
+            columns, failed = evaluate_columns(expressions, rows, names)
+            operands += columns
+            errors |= failed
+        if self._to.items:
+            operands.append(Column(rows.values()))
+        untyped = [column.values for column in keys if column.kind is Kind.ANY]
+        if errors or any(NOTHING in values for values in untyped):
+            numbered = enumerate(rows.documents(), position)
+            records = [self._record(document, at, names) for at, document in numbered]
+        else:
+            cells = list(zip(*(key.values for key in keys), strict=True)) or [()] * len(rows)
+            records = list(
+                zip(
+                    map(_key_name, cells)
+                    if untyped
+                    else map(bytes.decode, map(orjson.dumps, cells)),
+                    range(position, position + len(rows)),
+                    rows.document_ids(),
+                    repeat(rows.properties),
+                    cells,
+                    *(column.values for column in operands),
+                )
             )
-        numbers.append(number)
-    try:
-        return exact_sum(numbers)
-    except ValueError as error:
-        raise data_error(f"{where}: {error}", field=where) from None
+        sample = [record[_KEY:] for record in records[:: len(records) // 64 + 1]]
+        return records, len(lossless_json.dumps(sample, default=str)) // len(sample)
+
+    def _new_group(self, first: Record) -> "_Group":
+        accumulators = [create() for _, create, _ in self._outputs]
+        if self._to.items:
+            accumulators.append(FUNCTIONS["list"]())
+        return _Group(first, accumulators)
+
+    def _sorted_groups(self, overflow: ExternalSort) -> Iterator["_Group"]:
+        record_bytes = external_sort.memory_bytes(1, overflow.record_bytes)
+        count_max = MEMORY_LIMIT.bytes_max // 2 // record_bytes
+        part_size = max(1, min(BATCH_ROWS, external_sort.MEMORY_BYTES_MAX // record_bytes))
+        for _, records in groupby(overflow, itemgetter(_NAME)):
+            part = list(islice(records, part_size))
+            group = self._new_group(part[0])
+            group.add(part)
+            while len(part) == part_size and (part := list(islice(records, part_size))):
+                group.add(part)
+                if self._keeps_operands and group.count > count_max:
+                    raise StepError(
+                        f"aggregate: `list` and `to` need a whole group in memory, and the group "
+                        f"of document {group.first[_ID]} does not fit (worker_memory_bytes_max); "
+                        "use smaller groups, or functions such as `count` and `sum`",
+                        error_class=ErrorClass.LIMIT,
+                        error_code="long_list",
+                    )
+            yield group
+
+    def _summarize_all(
+        self, groups: Iterable["_Group"], source: LongList, output: ExternalSort, record_bytes: int
+    ) -> None:
+        """Add each group's document to `output`, or raise the error of the earliest group."""
+        earliest: tuple[int, StepError] | None = None
+        properties, names = None, source.context(Rows(0)).names
+        for group in groups:
+            first = group.first
+            if self._to.items and first[_PROPERTIES] is not properties:
+                properties = first[_PROPERTIES]
+                names = source.context(Rows(0, properties=properties)).names
+            try:
+                value = self._summarize(group, names)
+            except StepError as error:
+                if earliest is None or first[_POSITION] < earliest[0]:
+                    earliest = first[_POSITION], error
+                continue
+            record = (first[_POSITION], first[_ID], _JSON, first[_PROPERTIES], value)
+            output.add((record,), record_bytes * (group.count if self._keeps_operands else 1))
+        if earliest is not None:
+            raise earliest[1]
+
+    def _summarize(self, group: "_Group", names: Names) -> dict[str, Any]:
+        value = dict(zip(self._by.items, group.first[_KEY], strict=True))
+        if self._count:
+            value[self._count] = group.count
+        for (name, _, where), accumulator in zip(self._outputs, group.accumulators, strict=False):
+            result = accumulator.result(where)
+            if result is not NOTHING:
+                value[name] = result
+        if self._to.items:
+            values = group.accumulators[-1].result("to")
+            value |= self._to.of(values, group.first[_PROPERTIES], names)
+        return value
 
 
-def _has_text(values: list[Any]) -> bool:
-    return any(isinstance(value, str) and not isinstance(value, ExactNumber) for value in values)
+class _Group:
+    """The record of a group's first document, and an accumulator for each operand."""
+
+    __slots__ = ("accumulators", "count", "first")
+
+    def __init__(self, first: Record, accumulators: list[Accumulator]) -> None:
+        self.first, self.accumulators, self.count = first, accumulators, 0
+
+    def add(self, records: list[Record]) -> None:
+        """Add the records of the group's next documents."""
+        self.count += len(records)
+        for index, accumulator in enumerate(self.accumulators, _OPERANDS):
+            accumulator.add([record[index] for record in records])
 
 
-def _comparable(values: list[Any], where: str) -> list[Any]:
-    """Return the values in comparable form: all as numbers, or all as strings."""
-    numbers = [decimal_of(value) for value in values]
-    numeric = [number for number in numbers if number is not None]
-    if len(numeric) == len(values):
-        return numeric
-    if numeric or not all(isinstance(value, str) for value in values):
-        mismatch = next(
-            value for value, number in zip(values, numbers, strict=True) if number is None
-        )
-        raise data_error(
-            f"{where}: {format_value(mismatch)} cannot be compared with the other values "
-            "of its group",
-            field=where,
-        )
-    return values
+def _key_name(cells: tuple[Any, ...]) -> str:
+    return lossless_json.dumps(cells, option=orjson.OPT_SORT_KEYS).decode()

@@ -2,20 +2,30 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import groupby
+from operator import itemgetter
 from typing import Any, Final
 
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.mapping import evaluate_column
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext, Table
+from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
-from molecule.component.spec import Example, Field, Spec
+from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.rows import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
 
 _MATCHES_DEFAULT: Final = 100_000
-_MATCHES_MAX: Final = 1_000_000
+_MATCHES_MAX: Final = 1_000_000_000
+_OTHER, _DOCUMENT = range(2)
+"""The sides of a join, in the order in which the records of a key are sorted."""
 
 
 @step(
@@ -32,7 +42,7 @@ _MATCHES_MAX: Final = 1_000_000
             "table": Field.table("Lookup table to join with.", required=False),
             "others": Field.expression(
                 "Condition that selects the documents to join with, instead of a "
-                "`table`. The selected documents are not output.",
+                "`table`. The selected documents are not output, but see `unmatched_others`.",
                 required=False,
             ),
             "on": Field.expression(
@@ -55,10 +65,18 @@ _MATCHES_MAX: Final = 1_000_000
                 ("fail", "keep", "drop"),
                 default="fail",
             ),
-            "max": Field.integer(
+            "unmatched_others": Field.choice(
+                "Action for a document selected by `others` that matched nothing: `keep` outputs "
+                "it unchanged, after the joined documents. With `missing: keep`, that is a full "
+                "outer join.",
+                ("drop", "keep"),
+                default="drop",
+            ),
+            "max": Field(
+                FieldKind.INTEGER,
                 "Maximum total number of matches across all input documents. Exceeding "
-                "it is a `limit` error.",
-                default=_MATCHES_DEFAULT,
+                "it is a `limit` error. Default: 100,000, and no limit for a long list.",
+                required=False,
                 minimum=1,
                 maximum=_MATCHES_MAX,
             ),
@@ -92,6 +110,8 @@ class Join:
     one match. A match therefore keeps its effect keys when another match is added after it.
     """
 
+    takes_long_lists = True
+
     def __init__(self, config: Config) -> None:
         self._by = config.expression("by")
         self._table = config.optional_text("table")
@@ -101,16 +121,20 @@ class Join:
         self._set = config.expressions("set")
         self._rows = config.text("rows")
         self._missing = config.text("missing")
-        self._max = config.integer("max")
+        self._max = config.integer("max") if config.has("max") else None
+        self._keeps_others = config.text("unmatched_others") == "keep"
         self._index_cache: tuple[Table, dict[str, list[Any]]] | None = None
         """The table and its rows indexed by key. Cached, because indexing a large table takes a
         second.
         """
         if (self._table is None) == (self._others is None):
             raise InvalidConfig("join needs exactly one of table and others")
+        if self._keeps_others and self._others is None:
+            raise InvalidConfig("unmatched_others: keep needs others; it does not apply to a table")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
         """Emit the joined documents."""
+        other_indexes: list[int] = []
         if self._others is None:
             indexes: Iterable[int] = range(len(documents))
             matches = self._table_index(context)
@@ -119,7 +143,7 @@ class Join:
             others = self._others
             is_other = [others.is_true(item, names(at)) for at, item in enumerate(documents)]
             indexes = [at for at, other in enumerate(is_other) if not other]
-            other_indexes = (at for at, other in enumerate(is_other) if other)
+            other_indexes = [at for at, other in enumerate(is_other) if other]
             matches = _index_by_key(
                 self._on or self._by,
                 (
@@ -127,19 +151,108 @@ class Join:
                     for at in other_indexes
                 ),
             )
-        remaining = self._max
+        limit, count = self._max or max(_MATCHES_DEFAULT, len(documents)), 0
+        keys: set[str | None] = set()
         emitted: list[Emit] = []
         for index in indexes:
             document, names_here = documents[index], context.names_of(index)
             key = _evaluate_key(self._by, document.value, document.properties, names_here)
             rows = matches.get(key, []) if key is not None else []
-            remaining -= len(rows)
-            if remaining < 0:
-                message = f"join: more than {self._max} matches (max)"
-                raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
+            count += len(rows)
+            _check_count(count, limit)
+            keys.add(key)
             joined = self._join_document(document, key, rows, names_here)
             emitted.extend(Emit(None, item) for item in joined)
+        for index in other_indexes if self._keeps_others else ():
+            other, on = documents[index], self._on or self._by
+            key = _evaluate_key(on, other.value, other.properties, context.names_of(index))
+            if key is None or key not in keys:
+                emitted.append(Emit(None, other))
         return emitted
+
+    def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
+        """Join the documents in order, after finding their matches if those are in the list."""
+        unmatched = ExternalSort(source.spill)
+        table: dict[str, list[Any]] | None = None
+        in_order = iter(self._match_others(source, self._others, unmatched) if self._others else ())
+        count = 0
+        for batch in source.batches():
+            context = source.context(batch)
+            if self._others is not None:
+                is_other = _condition(self._others, batch, context.names)
+                batch = batch.where([not other for other in is_other])  # noqa: PLW2901
+            elif table is None:
+                table = self._table_index(context)
+            keys, errors = _keys(self._by, batch, context.names)
+            for index, (document, key) in enumerate(zip(batch.documents(), keys, strict=True)):
+                if index in errors:
+                    raise errors[index]
+                if key is None:
+                    rows = []
+                else:
+                    rows = next(in_order)[1] if table is None else table.get(key, [])
+                count += len(rows)
+                _check_count(count, self._max)
+                yield from self._join_document(document, key, rows, context.names)
+        yield from unmatched.documents()
+
+    def _match_others(
+        self, source: LongList, selects: Expression, unmatched: ExternalSort
+    ) -> ExternalSort:
+        """Return the position and the matches of each document that has a key."""
+        by_key, other_bytes = self._sort_by_key(source, selects)
+        count_max = MEMORY_LIMIT.bytes_max // 2 // external_sort.memory_bytes(1, other_bytes)
+        matches = ExternalSort(source.spill)
+        for key, records in groupby(by_key, itemgetter(0)):
+            others: list[external_sort.Record] = []
+            values: list[Any] | None = None
+            for record in records:
+                if record[1] == _DOCUMENT:
+                    values = [other[-1] for other in others] if values is None else values
+                    matches.add(((record[2], values),), other_bytes * len(values))
+                elif not key:
+                    unmatched.add((record[2:],), other_bytes)
+                elif len(others) < count_max:
+                    others.append(record)
+                else:
+                    raise StepError(
+                        f"join: the documents of `others` with the key {key!r} do not fit into "
+                        "memory (worker_memory_bytes_max); aggregate them first",
+                        error_class=ErrorClass.LIMIT,
+                        error_code="long_list",
+                    )
+            if values is None and self._keeps_others:
+                unmatched.add((other[2:] for other in others), other_bytes)
+        return matches
+
+    def _sort_by_key(self, source: LongList, selects: Expression) -> tuple[ExternalSort, int]:
+        """Return a record for each document of both sides, and the mean size of the others."""
+        records, error = ExternalSort(source.spill), None
+        position = other_count = other_bytes = 0
+        for rows in source.batches():
+            names, row_bytes = source.context(rows).names, rows.size_bytes // len(rows)
+            is_other = _condition(selects, rows, names)
+            others = rows.where(is_other)
+            keys, errors = _keys(self._on or self._by, others, names)
+            if errors and error is None:
+                error = errors[min(errors)]  # An error of `others` takes precedence.
+            fields = zip(keys, *external_sort.document_fields(others), strict=True)
+            records.add(
+                (
+                    (key or "", _OTHER, at, *document)
+                    for at, (key, *document) in enumerate(fields, other_count)
+                    if key or self._keeps_others
+                ),
+                row_bytes,
+            )
+            other_count += len(others)
+            other_bytes += len(others) * row_bytes
+            keys, _ = _keys(self._by, rows.where([not other for other in is_other]), names)
+            records.add(((key, _DOCUMENT, at) for at, key in enumerate(keys, position) if key), 0)
+            position += len(keys)
+        if error is not None:
+            raise error
+        return records, other_bytes // max(other_count, 1)
 
     def _table_index(self, context: StepContext) -> dict[str, list[Any]]:
         name = self._table or ""
@@ -206,14 +319,48 @@ def _index_by_key(on: Expression, candidates: Iterable[_Match]) -> dict[str, lis
     return matches
 
 
+def _check_count(count: int, limit: int | None) -> None:
+    if limit is not None and count > limit:
+        message = f"join: more than {limit} matches (max)"
+        raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
+
+
+def _condition(expression: Expression, rows: Rows, names: Names) -> list[bool]:
+    holds = expression.condition_over(rows, rows.properties, names)
+    if holds.errors:
+        raise holds.errors[min(holds.errors)]
+    return holds.values
+
+
+def _keys(
+    expression: Expression, rows: Rows, names: Names
+) -> tuple[list[str | None], dict[int, StepError]]:
+    """Return each row's key, which is None if it has none or fails, and the errors by row."""
+    if not len(rows):
+        return [], {}
+    column, failed = evaluate_column(expression, rows, names)
+    keys: list[str | None] = []
+    errors = dict(failed)
+    for index, value in enumerate(column.values):
+        try:
+            keys.append(_as_key(expression, value))
+        except StepError as error:
+            keys.append(None)
+            errors[index] = error
+    return keys, errors
+
+
 def _evaluate_key(
     expression: Expression, value: Any, properties: Mapping[str, Any], names: Names
 ) -> str | None:
+    return _as_key(expression, expression.of(value, properties, names))
+
+
+def _as_key(expression: Expression, key: Any) -> str | None:
     """Return the key as a string, so that 7 matches "7".
 
     Returns None for a missing value, null or an empty string.
     """
-    key = expression.of(value, properties, names)
     match key:
         case bool():
             return "true" if key else "false"

@@ -1,9 +1,12 @@
 """The `sort` step: sort the list of documents."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import Any, Final
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort, document_fields
+from molecule.component.batches.mapping import evaluate_column
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of
@@ -11,8 +14,14 @@ from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
+from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.encoding.exact_number import ExactNumber
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import StepError
+
+_INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
+"""Reverses the order of the bytes that occur in UTF-8, and leaves 0xFF free to end a string."""
 
 
 @step(
@@ -58,6 +67,8 @@ from molecule.model.encoding.exact_number import ExactNumber
 class Sort:
     """Reorders documents without changing them."""
 
+    takes_long_lists = True
+
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")
         self.keep_order = config.boolean("keep_order") if config.has("keep_order") else None
@@ -74,6 +85,69 @@ class Sort:
             indexes = [*present, *missing]
         return [Emit(None, documents[index]) for index in indexes]
 
+    def process_long_list(self, source: LongList) -> Iterator[Rows]:
+        """Sort by all keys at once, with each converted so that it sorts in ascending order."""
+        readers = [_KeyReader(key) for key in self._keys]
+        records, position = ExternalSort(source.spill), 0
+        errors: dict[int, StepError] = {}
+        for rows in source.batches():
+            columns: list[Sequence[Any]] = []
+            # As in `process_list`, the error of a later key takes precedence.
+            for index in range(max(errors, default=-1) + 1, len(readers)):
+                try:
+                    columns += readers[index].ascending(rows, source.context(rows).names)
+                except StepError as error:
+                    errors[index] = error
+            if not errors:
+                columns += [range(position, position + len(rows)), *document_fields(rows)]
+                records.add(zip(*columns, strict=True), rows.size_bytes // len(rows))
+                position += len(rows)
+        if errors:
+            raise errors[max(errors)]
+        return records.documents()
+
+
+class _KeyReader:
+    """Converts the values of one sort key, and checks that all have the same type."""
+
+    def __init__(self, key: SortKey) -> None:
+        self._key = key
+        self._first: tuple[str, Any] | None = None
+
+    def comparable(self, value: Any, document_id: str) -> Any:
+        """Return the next value in comparable form, or None if it is null or missing."""
+        if value is NOTHING or value is None:
+            return None
+        compared = _to_comparable(self._key, value, document_id)
+        kind, where = _kind(compared), self._key.expression.field
+        self._first = self._first or (kind, value)
+        if kind != self._first[0]:
+            raise data_error(
+                f"{where}: {format_value(self._first[1])} and {format_value(value)} cannot be "
+                "compared; set as: number or as: text",
+                field=where,
+            )
+        return compared
+
+    def ascending(self, rows: Rows, names: Names) -> tuple[list[bool], list[Any]]:
+        """Return whether each row lacks the key, and the values by which the others sort."""
+        column, errors = evaluate_column(self._key.expression, rows, names)
+        valid = column.values[: min(errors, default=len(rows))]
+        values = list(map(self.comparable, valid, rows.document_ids()))
+        if errors:
+            raise errors[min(errors)]
+        if self._key.descending:
+            values = list(map(_inverted, values))
+        return [value is None for value in values], values
+
+
+def _inverted(compared: Any) -> Any:
+    if isinstance(compared, str):
+        return compared.encode(errors="surrogatepass").translate(_INVERTED) + b"\xff"
+    if isinstance(compared, Decimal):
+        return compared.copy_negate()
+    return None if compared is None else -compared
+
 
 def _sort_values(
     key: SortKey, documents: Sequence[Document], context: StepContext
@@ -82,27 +156,15 @@ def _sort_values(
 
     Raises `StepError` unless all values have the same type.
     """
-    sort_values: dict[int, Any] = {}
-    first: tuple[str, Any] | None = None
+    reader, sort_values = _KeyReader(key), {}
     for index, document in enumerate(documents):
         value = key.expression.value(document, context.names_of(index))
-        if value is NOTHING or value is None:
-            continue
-        compared = _to_comparable(key, value, document)
-        kind = _kind(compared)
-        first = first or (kind, value)
-        if kind != first[0]:
-            raise data_error(
-                f"{key.expression.field}: {format_value(first[1])} and "
-                f"{format_value(value)} cannot be "
-                "compared; set as: number or as: text",
-                field=key.expression.field,
-            )
-        sort_values[index] = compared
+        if (compared := reader.comparable(value, document.id)) is not None:
+            sort_values[index] = compared
     return sort_values
 
 
-def _to_comparable(key: SortKey, value: Any, document: Document) -> Any:
+def _to_comparable(key: SortKey, value: Any, document_id: str) -> Any:
     """Return `value` in comparable form, converted if the key sets `as`."""
     if isinstance(value, str | int | float):
         if not key.kind:
@@ -114,7 +176,7 @@ def _to_comparable(key: SortKey, value: Any, document: Document) -> Any:
     raise data_error(
         f"{key.expression.field}: {key.expression.source} must return a "
         f"{key.kind or 'text or number'}, but returned {format_value(value)} for document "
-        f"{document.id}",
+        f"{document_id}",
         field=key.expression.field,
     )
 

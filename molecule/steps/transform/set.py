@@ -2,13 +2,16 @@
 
 from dataclasses import replace
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.document import Document
-from molecule.model.errors import InvalidConfig
+from molecule.model.encoding.rows import Rows
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming.ids import DocumentId
 
 
 @step(
@@ -47,3 +50,13 @@ class Set:
         named = {name.removesuffix("[]") for name in self._set.items}
         kept = {name: value for name, value in document.properties.items() if name not in named}
         return Emit(None, replace(document, properties={**kept, **written}))
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
+        """Set properties that do not depend on the rows, without decoding any of them."""
+        if not all(expression.is_constant for expression in self._set.items.values()):
+            return None
+        try:
+            emit = self.process(Document(DocumentId(""), {}, properties=rows.properties), context)
+        except StepError:
+            return None
+        return RowsOutcome(replace(rows, properties=emit.document.properties))

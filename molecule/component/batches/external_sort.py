@@ -1,0 +1,152 @@
+"""Sort more records than fit into memory, by merging sorted runs that are spilled.
+
+List steps group, join and restore the input order with this one primitive.
+"""
+
+import copyreg
+import pickle
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from itertools import chain, islice
+from typing import Any, Final
+
+from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, Spilled
+from molecule.expression.nothing import Nothing
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.rows import Rows
+
+Record = tuple[Any, ...]
+
+MEMORY_BYTES_MAX = 64 * 1024 * 1024
+"""The estimated memory of the records that one sort holds."""
+_RUNS_PER_MERGE: Final = 256
+_RECORD_BYTES: Final = 250
+_MEMORY_PER_JSON_BYTE: Final = 4
+
+copyreg.pickle(Nothing, lambda _: "NOTHING")  # It is compared by identity.
+
+
+def memory_bytes(count: int, json_bytes: int) -> int:
+    """Estimate the memory of records whose values have this total size as JSON."""
+    return count * _RECORD_BYTES + json_bytes * _MEMORY_PER_JSON_BYTE
+
+
+class ExternalSort:
+    """Collects tuples, and yields them once in ascending order.
+
+    Any two records must differ before their first item that cannot be compared. A position in the
+    list ensures that, and makes the sort stable.
+    """
+
+    def __init__(self, spill: Callable[[bytes], Spilled]) -> None:
+        self._spill = spill
+        self._records: list[Record] = []
+        self._memory_bytes = 0
+        self._runs: list[list[Spilled]] = []
+        self._block_records = BATCH_ROWS
+        """The length of a block in the run with the largest records."""
+        self._count = self._json_bytes = 0
+
+    @property
+    def record_bytes(self) -> int:
+        """The mean size of a record as JSON."""
+        return self._json_bytes // max(self._count, 1)
+
+    def add(self, records: Iterable[Record], record_bytes: int) -> None:
+        """Add up to about a batch of records, each with about this size as JSON."""
+        before = len(self._records)
+        self._records += records
+        count = len(self._records) - before
+        self._count += count
+        self._json_bytes += count * record_bytes
+        self._memory_bytes += memory_bytes(count, count * record_bytes)
+        if self._memory_bytes > MEMORY_BYTES_MAX:
+            self._spill_records()
+
+    def __iter__(self) -> Iterator[Record]:
+        if not self._runs:
+            records, self._records = self._records, []
+            records.sort()
+            return iter(records)
+        self._spill_records()
+        runs, self._runs = self._runs, []
+        while len(runs) > _RUNS_PER_MERGE:
+            count = min(_RUNS_PER_MERGE, len(runs) - _RUNS_PER_MERGE + 1)
+            merged = chain.from_iterable(_merge(runs[:count]))
+            runs = [*runs[count:], self._write(merged, self._block_records)]
+        return chain.from_iterable(_merge(runs))
+
+    def documents(self) -> Iterator[Rows]:
+        """Yield the sorted documents of records that end as those of `document_fields` do."""
+        records = iter(self)
+        size = max(1, min(BATCH_ROWS, BATCH_BYTES // max(self.record_bytes, 1)))
+        while part := list(islice(records, size)):
+            *_, ids, media_types, properties, values = zip(*part, strict=True)
+            rows = Rows.of_values(list(values)).with_ids(ids)
+            yield _with_metadata(rows, media_types, properties)
+
+    def _spill_records(self) -> None:
+        records, self._records = self._records, []
+        if records:
+            records.sort()
+            # A merge holds up to two blocks of each run.
+            block_bytes = MEMORY_BYTES_MAX // _RUNS_PER_MERGE
+            block_records = max(1, len(records) * block_bytes // self._memory_bytes)
+            self._block_records = min(self._block_records, block_records)
+            self._runs.append(self._write(iter(records), block_records))
+        self._memory_bytes = 0
+
+    def _write(self, records: Iterator[Record], block_records: int) -> list[Spilled]:
+        import cramjam
+
+        blocks = []
+        while block := list(islice(records, block_records)):
+            content = pickle.dumps(block, pickle.HIGHEST_PROTOCOL)
+            blocks.append(self._spill(bytes(cramjam.lz4.compress_block(content))))
+        blocks.reverse()
+        return blocks
+
+
+def document_fields(rows: Rows) -> tuple[list[Any], ...]:
+    """Return the ids, media types, properties and values of rows that share their properties."""
+    count = len(rows)
+    return rows.document_ids(), [rows.media_type] * count, [rows.properties] * count, rows.values()
+
+
+def _with_metadata(rows: Rows, media_types: Record, properties: Record) -> Rows:
+    if media_types.count(media_types[0]) == properties.count(properties[0]) == len(rows):
+        return replace(rows, media_type=media_types[0], properties=properties[0])
+    return replace(rows, own=Column(list(map(list, zip(media_types, properties, strict=True)))))
+
+
+def _merge(runs: list[list[Spilled]]) -> Iterator[list[Record]]:
+    """Yield the records of runs, whose blocks are listed from last to first, in sorted parts.
+
+    `list.sort` merges the parts, which is several times faster than a heap.
+    """
+    buffers: list[list[Record]] = [[] for _ in runs]
+    refill_at = [0] * len(runs)
+    while any(runs) or any(buffers):
+        for index, run in enumerate(runs):
+            if run and len(buffers[index]) <= refill_at[index]:
+                block = _read(run.pop())
+                buffers[index] += block
+                refill_at[index] = len(block) // 2
+        unfinished = (buffer[-1] for buffer, run in zip(buffers, runs, strict=True) if run)
+        last = min(unfinished, default=None)
+        part: list[Record] = []
+        for buffer in buffers:
+            stop = len(buffer) if last is None else bisect_right(buffer, last)
+            part += buffer[:stop]
+            del buffer[:stop]
+        part.sort()
+        yield part
+
+
+def _read(block: Spilled) -> list[Record]:
+    import cramjam
+
+    content = bytes(cramjam.lz4.decompress_block(block.read()))
+    records: list[Record] = pickle.loads(content)  # noqa: S301 - authenticated, from this process
+    return records
