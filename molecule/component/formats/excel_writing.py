@@ -6,7 +6,7 @@ would truncate, round or alter raises a data error. Equal documents produce equa
 
 import datetime as dt
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from io import BytesIO
 from typing import Any, Final
@@ -15,50 +15,68 @@ from molecule.component.formats import decimal_strings
 from molecule.component.formats.excel_cells import DIGITS
 from molecule.component.formats.excel_layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
 from molecule.component.formats.excel_workbook import missing_library_error
+from molecule.component.formats.writers import excel_sheet
 from molecule.expression.expression import data_error
 
 _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
+_CELLS_IN_MEMORY_MAX: Final = 200_000
 _FIRST_YEAR: Final = 1900
 _FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 _NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
 
 
-def excel_bytes(
-    names: Sequence[str], rows: Iterable[Any], count: int, layout: ExcelLayout
-) -> bytes:
-    """Return an .xlsx file with the columns `names`, in order. Raises `StepError` (data)."""
+def write_excel(
+    names: Sequence[str],
+    rows: Iterable[Any],
+    count: int,
+    layout: ExcelLayout,
+    output: Callable[[bytes], None],
+) -> None:
+    """Write an .xlsx file with `count` rows and the columns `names`. Raises `StepError` (data)."""
     try:
         import xlsxwriter
     except ImportError:
         raise missing_library_error("xlsxwriter") from None
     if count + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
         limit = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
-        raise data_error(f"format excel: the data exceeds {limit}", field="format")
-    output = BytesIO()
-    book = xlsxwriter.Workbook(output, {"in_memory": True})
+        fix = "write several files with `size` on `combine`, or use another format"
+        raise data_error(f"format excel: the data exceeds {limit}; {fix}", field="format")
+    file = BytesIO()
+    book = xlsxwriter.Workbook(file, {"in_memory": True})
     book.set_properties({"created": _FIXED_CREATION_TIME})
-    writer = _Writer(book, book.add_worksheet(layout.sheet or None), layout)
-    line = layout.first_row - 1
-    if layout.has_header:
-        for at, name in enumerate(names):
-            writer.write(line, at, name, "text", name=name)
-        line += 1
-    for index, row in enumerate(rows):
-        for at, name in enumerate(names):
-            if row.get(name) is not None:
-                writer.write(line + index, at, row[name], layout.kinds.get(name, ""), name=name)
+    sheet = book.add_worksheet(layout.sheet or None)
+    forms = {kind: book.add_format({"num_format": form}) for kind, form in _NUMBER_FORMATS.items()}
+    if count * len(names) <= _CELLS_IN_MEMORY_MAX:
+        _Writer(sheet, forms, layout).write_table(names, rows)
+        book.close()
+        output(file.getvalue())
+        return
+    for at, form in enumerate(forms.values()):
+        sheet.write_blank(0, at, None, form)  # A workbook contains only the formats that it uses.
     book.close()
-    return output.getvalue()
+    lines = range(layout.first_row - 1, layout.first_row - 1 + layout.has_header + count)
+    with excel_sheet.replacing_cells(file.getvalue(), lines, len(names), output) as streamed:
+        _Writer(streamed, forms, layout).write_table(names, rows)
 
 
 class _Writer:
-    def __init__(self, book: Any, sheet: Any, layout: ExcelLayout) -> None:
+    def __init__(self, sheet: Any, forms: dict[str, Any], layout: ExcelLayout) -> None:
         self._sheet = sheet
-        self._forms = {
-            kind: book.add_format({"num_format": form}) for kind, form in _NUMBER_FORMATS.items()
-        }
+        self._forms = forms
         self._layout = layout
+
+    def write_table(self, names: Sequence[str], rows: Iterable[Any]) -> None:
+        """Write the header and the rows."""
+        first, kinds = self._layout.first_row - 1, self._layout.kinds
+        if self._layout.has_header:
+            for at, name in enumerate(names):
+                self.write(first, at, name, "text", name=name)
+            first += 1
+        for line, row in enumerate(rows, first):
+            for at, name in enumerate(names):
+                if row.get(name) is not None:
+                    self.write(line, at, row[name], kinds.get(name, ""), name=name)
 
     def write(self, line: int, column: int, value: Any, kind: str, *, name: str) -> None:
         """Write one cell. `line` and `column` are 0-based."""

@@ -12,7 +12,7 @@ import orjson
 
 from molecule.component.formats.delimited.writing import format_csv
 from molecule.component.formats.edi.writing import format_edi
-from molecule.component.formats.excel_writing import excel_bytes
+from molecule.component.formats.excel_writing import write_excel
 from molecule.component.formats.fixed_width import format_fixed_width
 from molecule.component.formats.hl7.writing import hl7_bytes
 from molecule.component.formats.layouts import (
@@ -98,9 +98,12 @@ def write_batches(
     """Pass `output` the bytes that `write` returns for the list of all values, piece by piece."""
     if isinstance(layout, ParquetLayout):
         write_parquet(table.batches, layout, output)
-        return
-    for piece in _pieces(table, format_, charset, layout):
-        output(piece)
+    elif isinstance(layout, ExcelLayout):
+        names = _columns(_rows_to_check(table), layout.columns, format_)
+        write_excel(names, chain.from_iterable(table.values()), table.count, layout, output)
+    else:
+        for piece in _pieces(table, format_, charset, layout):
+            output(piece)
 
 
 def _pieces(table: Table, format_: str, charset: str, layout: Layout | None) -> Iterable[bytes]:
@@ -113,9 +116,6 @@ def _pieces(table: Table, format_: str, charset: str, layout: Layout | None) -> 
     if isinstance(layout, XmlLayout):
         texts = format_xml(table.values(), table.count, layout, charset)
         return _encode(texts, charset, errors="xmlcharrefreplace")
-    if isinstance(layout, ExcelLayout):
-        names = _columns(_rows_to_check(table), layout.columns, format_)
-        return [excel_bytes(names, chain.from_iterable(table.values()), table.count, layout)]
     return _encode(_csv(table, layout if isinstance(layout, CsvLayout) else CsvLayout()), charset)
 
 

@@ -161,8 +161,8 @@ class ObjectClient:
         state = CallState(call)
         try:
             async with (
-                asyncio.timeout(call.timeout_s),
-                asyncio.timeout_at(call.deadline),
+                call.time_limit(),
+                asyncio.timeout_at(None if call.rolling_timeouts else call.deadline),
                 self._slots,
             ):
                 state.has_slot = True

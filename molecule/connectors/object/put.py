@@ -12,6 +12,7 @@ from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.formats.records import MEDIA_TYPES
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.write import FIELDS, BaseWrite
 from molecule.connectors.object.connector import ObjectClient
 from molecule.model.effect import ErrorClass
@@ -26,7 +27,10 @@ _MARKER_KEY: Final = "moleculekey"
 because Azure is the most restrictive about such names.
 """
 _PART_BYTES: Final = 8 * 1024 * 1024
+_PARTS_MAX: Final = 9_000
+"""S3 accepts 10,000 parts."""
 _CONCURRENT_PARTS: Final = 4
+_CONDITIONAL_BYTES_MAX: Final = 128 * 1024 * 1024
 
 
 @operation(
@@ -77,7 +81,7 @@ class ObjectPut(BaseWrite):
 
     async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
         """Write the object, applying `if_exists`."""
-        name, content = request.body["path"], request.body["content"]
+        name, content = request.body["path"], Outgoing(request.body["content"], call)
         attributes = {"Content-Type": self._media_type}
         async with client.slot_for_call(name, call) as state:
             if self._if_exists != "replace":
@@ -85,9 +89,10 @@ class ObjectPut(BaseWrite):
                 # Check first, to avoid uploading an object that already exists.
                 if (existing_marker := await _read_marker(client.store, name)) is not None:
                     return self._handle_existing(name, is_own=existing_marker == marker)
+                whole = await _in_memory(name, content)
                 state.before_send()
                 if not await _try_create(
-                    client.store, name, content, {**attributes, _MARKER_KEY: marker}
+                    client.store, name, whole, {**attributes, _MARKER_KEY: marker}
                 ):
                     existing_marker = await _read_marker(client.store, name)
                     if existing_marker is None:
@@ -97,12 +102,12 @@ class ObjectPut(BaseWrite):
                 state.before_send()
                 await client.store.put_async(
                     name,
-                    content,
+                    content.content if isinstance(content.content, bytes) else content.chunks(),
                     attributes=attributes,
-                    chunk_size=_PART_BYTES,
+                    chunk_size=max(_PART_BYTES, content.size_bytes // _PARTS_MAX),
                     max_concurrency=_CONCURRENT_PARTS,
                 )
-        return Reply(({"written": True},), f"{name}: {len(content)} bytes")
+        return Reply(({"written": True},), f"{name}: {content.size_bytes} bytes")
 
     def _handle_existing(self, name: str, *, is_own: bool) -> Reply:
         if is_own:
@@ -114,6 +119,19 @@ class ObjectPut(BaseWrite):
             error_class=ErrorClass.PERMANENT,
             error_code="exists",
         )
+
+
+async def _in_memory(name: str, content: Outgoing) -> bytes:
+    """Return the whole content, because a conditional write cannot be a multipart upload."""
+    if not isinstance(content.content, bytes) and content.size_bytes > _CONDITIONAL_BYTES_MAX:
+        raise StepError(
+            f"{name}: the object has {content.size_bytes:,} bytes, but `if_exists: fail` and "
+            f"`skip` support at most {_CONDITIONAL_BYTES_MAX:,}; set `if_exists: replace`, or "
+            "write smaller files with `size` on `combine`",
+            error_class=ErrorClass.LIMIT,
+            error_code="too_large",
+        )
+    return b"".join([chunk async for chunk in content.chunks()])
 
 
 async def _try_create(

@@ -24,6 +24,7 @@ from molecule.connectors.file.connector import (
     not_a_file_error,
 )
 from molecule.connectors.file.leftovers import SweepSchedule
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.support.target_errors import no_answer, refused
 from molecule.connectors.support.unreachable import unreachable
 from molecule.expression.expression import data_error
@@ -94,7 +95,7 @@ class Session(Protocol):
         """Yield the content of a file in chunks."""
         ...
 
-    async def write(self, path: str, content: bytes) -> None:
+    async def write(self, path: str, content: Outgoing) -> None:
         """Write a file, and flush it to disk if the server supports that."""
         ...
 
@@ -257,8 +258,8 @@ class RemoteFiles(ABC):
         fence = Fence(call.before_send)
         try:
             async with (
-                asyncio.timeout(call.timeout_s),
-                asyncio.timeout_at(call.deadline),
+                call.time_limit(),
+                asyncio.timeout_at(None if call.rolling_timeouts else call.deadline),
                 self.login() as login,
             ):
                 yield login, fence

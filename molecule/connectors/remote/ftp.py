@@ -17,6 +17,7 @@ from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import FileInfo
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
 from molecule.connectors.remote.ftp_listing import parse_listing
 from molecule.connectors.support import lenient_utf8, tls
@@ -230,15 +231,16 @@ class _FtpSession:
             if size is not None and received < size:
                 raise _truncated_error(received, size)
 
-    async def write(self, path: str, content: bytes) -> None:
+    async def write(self, path: str, content: Outgoing) -> None:
         with _translate_errors():
             async with self._data_connection(f"STOR {path}") as (_, writer):
-                for begin in range(0, len(content), _CHUNK_BYTES):
-                    writer.write(content[begin : begin + _CHUNK_BYTES])
-                    await writer.drain()
+                async for chunk in content.chunks():
+                    for begin in range(0, len(chunk), _CHUNK_BYTES):
+                        writer.write(chunk[begin : begin + _CHUNK_BYTES])
+                        await writer.drain()
             size = await self._size(path)
-            if size is not None and size != len(content):
-                raise _truncated_error(size, len(content))
+            if size is not None and size != content.size_bytes:
+                raise _truncated_error(size, content.size_bytes)
 
     async def _size(self, path: str) -> int | None:
         """Return the size of a file, or None if the server does not report it."""

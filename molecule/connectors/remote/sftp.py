@@ -15,6 +15,7 @@ from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import FileInfo
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
 from molecule.connectors.support.node_files import NODE
 from molecule.connectors.support.outbound_guard import guard_of
@@ -207,7 +208,7 @@ class _SftpSession:
                         break
                     yield chunk
 
-    async def write(self, path: str, content: bytes) -> None:
+    async def write(self, path: str, content: Outgoing) -> None:
         import asyncssh
 
         with _translate_errors():
@@ -218,21 +219,21 @@ class _SftpSession:
                 await self._overwrite(path, content)
                 return
             async with file:
-                await file.write(content)
+                await _upload(file, content)
                 await _flush(file)
 
-    async def _overwrite(self, path: str, content: bytes) -> None:
+    async def _overwrite(self, path: str, content: Outgoing) -> None:
         import asyncssh
 
         # Avoid truncating on open, because an earlier attempt may still rename this file.
         with suppress(asyncssh.SFTPError):
             async with await self._create(path) as file:
-                await file.write(content)
-                await file.truncate(len(content))
+                await _upload(file, content)
+                await file.truncate(content.size_bytes)
                 await _flush(file)
             return
         async with await self._create(path, asyncssh.FXF_TRUNC) as file:
-            await file.write(content)
+            await _upload(file, content)
             await _flush(file)
 
     async def _create(self, path: str, flags: int = 0) -> "SFTPClientFile":
@@ -276,6 +277,11 @@ class _SftpSession:
 
     def close(self) -> None:
         self._connection.abort()
+
+
+async def _upload(file: "SFTPClientFile", content: Outgoing) -> None:
+    async for chunk in content.chunks():
+        await file.write(chunk)
 
 
 async def _flush(file: "SFTPClientFile") -> None:

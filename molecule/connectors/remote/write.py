@@ -8,6 +8,7 @@ from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.file.leftovers import is_abandoned, is_temporary
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.write import FIELDS, BaseWrite, temporary_name
 from molecule.connectors.remote.connector import RemoteFiles
 from molecule.model.errors import StepError
@@ -52,7 +53,7 @@ class RemoteWrite(BaseWrite):
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
         """Upload the file and rename it into place."""
-        name, content = request.body["path"], request.body["content"]
+        name, content = request.body["path"], Outgoing(request.body["content"], call)
         temporary = None
         try:
             async with client.session_for_call(call, name) as (login, fence):
@@ -68,7 +69,7 @@ class RemoteWrite(BaseWrite):
             raise
         if client.sweeps.is_due(folder := path.rpartition("/")[0]):
             await _sweep(client, folder, call)
-        return Reply(detail=f"{name}: {len(content)} bytes")
+        return Reply(detail=f"{name}: {content.size_bytes} bytes")
 
 
 async def _sweep(client: RemoteFiles, folder: str, call: CallContext) -> None:
@@ -90,7 +91,7 @@ async def _remove_temporary(client: RemoteFiles, path: str, call: CallContext) -
     with suppress(OSError, StepError):
         async with (
             asyncio.timeout(_CLEANUP_TIMEOUT_S),
-            asyncio.timeout_at(call.deadline),
+            asyncio.timeout_at(None if call.rolling_timeouts else call.deadline),
             client.login() as login,
         ):
             await login.session.delete(path, before_send=call.before_send)

@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from typing import BinaryIO, Final
 
 from molecule.connectors.file.connector import FileInfo
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.remote.connector import Login, RemoteFiles, is_safe_name
 from molecule.model.errors import NotFound, Unavailable
 from molecule.triggers.watch.folder_scanner import (
@@ -84,7 +85,7 @@ class RemoteFolder:
         """Write a file under a temporary name, then rename it."""
         async with self._login() as (login, _):
             path = await login.resolve_file(name, create=True)
-            await login.session.write(f"{path}.part", content)
+            await login.session.write(f"{path}.part", Outgoing(content))
             await login.session.rename(f"{path}.part", path, replaces=True, before_send=_no_fencing)
 
     async def move(self, name: str, to: str, version: FileVersion | None) -> None:

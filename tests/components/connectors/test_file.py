@@ -55,8 +55,11 @@ async def test_a_thread_of_an_earlier_try_that_wakes_up_late_spoils_nothing(tmp_
     class Late(Fence):
         def __call__(self) -> None:
             # It has opened its file, and gets no further.
+            _, folder = write.open_destination(client, "late/UA1.json")
+            name = write.temporary_name(a_call().effect_key, "late/UA1.json")
+            assert (folder.path / name).exists()
             with pytest.raises(TypeError):
-                write._write_temporary(client, "late/UA1.json", None, a_call().effect_key)  # type: ignore[arg-type]
+                write._write_chunk(folder, name, None, 0, 14)  # type: ignore[arg-type]
 
     await perform(tmp_path, WRITE, {"name": "UA1"}, fence=Late())
     assert (tmp_path / "late/UA1.json").read_bytes() == b'{"name":"UA1"}'

@@ -33,6 +33,8 @@ _GROUP_BYTES_MAX: Final = 48 * 1024 * 1024
 """DuckDB holds a whole row group in memory."""
 _CELL_BYTES: Final = 16
 _MESSAGE_LENGTH_MAX: Final = 200
+_OWN_SQL: Final = re.compile(r"when casting from source column|LINE 1:")
+"""The start of the part of an error that quotes the statement, which the user did not write."""
 _SHARED_TYPES: Final = {Kind.TEXT: "VARCHAR", Kind.INTEGER: "BIGINT"}
 _DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789", b"0" * 9)
 
@@ -116,7 +118,7 @@ def _copy(
             database.execute(f"CREATE TABLE rows ({definitions})")
             database.execute(f"COPY ({query}) TO '{OUTPUT_PATH}' (FORMAT parquet, {options})")
         except database.error as error:
-            summary = " ".join(str(error).partition("LINE 1:")[0].split())[:_MESSAGE_LENGTH_MAX]
+            summary = " ".join(_OWN_SQL.split(str(error))[0].split())[:_MESSAGE_LENGTH_MAX]
             raise data_error(f"format parquet: {summary}", field="format") from None
 
 

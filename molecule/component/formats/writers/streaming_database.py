@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Any, Final, Self, TypeVar
 
+from molecule.component.formats.writers.callback_file import CallbackFile
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.optional_extras import install_hint
@@ -116,15 +117,6 @@ class _Streams:
                 raise
 
 
-class _Output(io.RawIOBase):
-    def __init__(self, streams: _Streams) -> None:
-        self._streams = streams
-
-    def write(self, content: Any) -> int:
-        self._streams.write(bytes(content))
-        return len(content)
-
-
 @cache
 def _file_system_class() -> Any:
     from fsspec import AbstractFileSystem
@@ -134,7 +126,9 @@ def _file_system_class() -> Any:
         streams: _Streams
 
         def open(self, path: str, mode: str = "rb", *_: Any, **__: Any) -> io.IOBase:
-            return io.BytesIO(self.streams.read(path)) if "r" in mode else _Output(self.streams)
+            if "r" in mode:
+                return io.BytesIO(self.streams.read(path))
+            return CallbackFile(self.streams.write)
 
         def glob(self, path: str, *_: Any, **__: Any) -> list[str]:
             return [path]
