@@ -82,6 +82,7 @@ from molecule.api.routes import (
     executions,
     health_and_metrics,
     in_doubt_requests,
+    loads,
     manual,
     membership,
     monitoring,
@@ -149,6 +150,7 @@ def build(
     include(executions_router)
     work_modules = (
         monitoring,
+        loads,
         events,
         signals,
         in_doubt_requests,

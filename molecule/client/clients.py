@@ -11,8 +11,8 @@ from molecule.client import context_file, operations, transport
 from molecule.client.context_file import Context
 from molecule.client.errors import ClientError, ContextError
 from molecule.client.failover import ApiRequest, ApiResponse
-from molecule.client.operations import Call, SearchFilters, Stream, SubmitOptions, T
-from molecule.client.results import BatchResult, Execution, Result, TimelineEvent
+from molecule.client.operations import Call, FileFormat, SearchFilters, Stream, SubmitOptions, T
+from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
 
 
 class Settings(TypedDict, total=False):
@@ -102,6 +102,14 @@ class Client:
     def get(self, execution: str) -> Execution:
         """Return an execution."""
         return self._run(operations.get(execution))
+
+    def progress(self, execution: str) -> Progress | None:
+        """Return the row counts of an execution, or None if it has had no long list."""
+        return self._run(operations.progress(execution))
+
+    def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
+        """Return all dead letters of an execution as one CSV or JSON Lines file."""
+        return self._run(operations.rejected_rows(execution, file_format))
 
     def cancel(self, execution: str, *, reason: str = "") -> Execution:
         """Cancel an execution that has not finished."""
@@ -213,6 +221,14 @@ class AsyncClient:
     async def get(self, execution: str) -> Execution:
         """Return an execution."""
         return await self._run(operations.get(execution))
+
+    async def progress(self, execution: str) -> Progress | None:
+        """Return the row counts of an execution, or None if it has had no long list."""
+        return await self._run(operations.progress(execution))
+
+    async def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
+        """Return all dead letters of an execution as one CSV or JSON Lines file."""
+        return await self._run(operations.rejected_rows(execution, file_format))
 
     async def cancel(self, execution: str, *, reason: str = "") -> Execution:
         """Cancel an execution that has not finished."""

@@ -45,6 +45,8 @@ class ApiRequest:
     is_repeatable: bool = True
     is_key_generated: bool = False
     """Whether the key was generated for this request, so that no earlier one can have used it."""
+    is_download: bool = False
+    """Whether a successful response is a file, whose bytes are returned instead of parsed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +80,8 @@ class Failover:
 
     def record_response(self, url: str, response: httpx2.Response) -> ApiResponse | None:
         """Return a successful response, or None if the next node should be tried."""
+        if self._call.is_download and "content-disposition" in response.headers:
+            return ApiResponse(response.content, response.status_code)
         value = self._parse(url, response)
         if not response.is_error:
             return ApiResponse(value, response.status_code, self._may_have_applied)

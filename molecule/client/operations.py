@@ -8,23 +8,25 @@ import math
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Final, TypeAlias, TypedDict, TypeVar
+from typing import Any, Final, Literal, TypeAlias, TypedDict, TypeVar
 from urllib.parse import quote
 
 from molecule.client.errors import ClientError, Rejected
 from molecule.client.failover import ApiRequest, ApiResponse
 from molecule.client.generated_keys import KEYS
-from molecule.client.results import BatchResult, Execution, Result, TimelineEvent
+from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
 from molecule.client.values import to_document
 
 T = TypeVar("T")
 Call: TypeAlias = Generator[ApiRequest, ApiResponse, T]
 Stream: TypeAlias = Generator[ApiRequest | T, Any, None]
+FileFormat: TypeAlias = Literal["csv", "jsonl"]
 
 _PATH: Final = "/api/v1/executions"
 _WAIT_S_MAX: Final = 30.0
 """Longest wait in a single request. Longer waits use several requests."""
 _FOLLOW_WAIT_S: Final = 1.0
+_DOWNLOAD_WAIT_S: Final = 60.0
 
 
 class SubmitOptions(TypedDict, total=False):
@@ -119,6 +121,31 @@ def get(execution: str) -> Call[Execution]:
     """Read an execution."""
     response = yield ApiRequest(f"show {execution}", "GET", _path(execution))
     return Execution.from_json(response.value)
+
+
+def progress(execution: str) -> Call[Progress | None]:
+    """Read the progress of an execution."""
+    response = yield ApiRequest(f"show {execution}", "GET", _path(execution, "progress"))
+    counts = response.value["progress"]
+    return Progress.from_json(counts) if counts else None
+
+
+def rejected_rows(execution: str, file_format: FileFormat) -> Call[bytes]:
+    """Download the dead letters of an execution."""
+    response = yield rejected_rows_request(execution, file_format)
+    return bytes(response.value)
+
+
+def rejected_rows_request(execution: str, file_format: FileFormat) -> ApiRequest:
+    """Return the request for the file of an execution's dead letters."""
+    return ApiRequest(
+        f"download the rejected rows of {execution}",
+        "GET",
+        _path(execution, "rejected-rows"),
+        {"format": file_format},
+        wait_s=_DOWNLOAD_WAIT_S,
+        is_download=True,
+    )
 
 
 def cancel(execution: str, reason: str) -> Call[Execution]:

@@ -1,7 +1,7 @@
 """Define what the client returns. Timestamps end in `_at_ms` and are Unix milliseconds."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
 from molecule.client.errors import ClientError
@@ -98,3 +98,26 @@ class TimelineEvent:
         """Build an event from the API's response."""
         facts = from_document(value["facts"])
         return cls(value["kind"], value["at_ms"], value["node"], value["attempt"], facts)
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """The rows of an execution's long lists. An unknown value is None."""
+
+    read: int
+    written: int
+    rejected: int
+    step: str
+    """The latest step, to which the following fields refer. Empty once the execution finishes."""
+    done: int
+    total: int | None
+    total_is_estimate: bool
+    rows_per_second: float | None
+    """For a finished execution, the mean of its whole run."""
+    time_left_ms: int | None
+
+    @classmethod
+    def from_json(cls, value: Mapping[str, Any]) -> Self:
+        """Build the progress from the API's response."""
+        known = {one.name: value[one.name] for one in fields(cls)}
+        return cls(**from_document(known))

@@ -356,6 +356,9 @@ GET_IN_DOUBT_REQUEST = ReadOperation(
 GET_STEPS = ReadOperation(
     "steps", permission="execution.timeline", scope=Scope.EXECUTION, redact=True
 )
+GET_PROGRESS = ReadOperation(
+    "progress", permission="execution.read", scope=Scope.EXECUTION, redact=False
+)
 GET_DOCUMENTS = ReadOperation(
     "documents", permission="execution.read", scope=Scope.EXECUTION, redact=True
 )
@@ -456,6 +459,10 @@ LIST_DEAD_LETTERS = ReadOperation(
 )
 GET_DEAD_LETTER = ReadOperation(
     "deadletter", permission="deadletter.read", scope=Scope.DEAD_LETTER, redact=True
+)
+# The payload guard also requires `payload.read`.
+LIST_REJECTED_ROWS = ReadOperation(
+    "rejected_rows", permission="deadletter.read", scope=Scope.EXECUTION, redact=True
 )
 LIST_BULK_ACTIONS = ReadOperation(
     "bulks", whole_list=True, permission="bulk.list", scope=Scope.FILTERED, redact=True

@@ -73,13 +73,33 @@ export async function request<M extends Method, R extends Route<M>>(
   route: R,
   options: Options<M, R> = {},
 ): Promise<Result<M, R>> {
+  return (await send(method, route, options, readJson)) as Result<M, R>;
+}
+
+/** Download a file. Throws `ApiError`. */
+export async function requestFile<R extends Route<"get">>(route: R, target: Target<R>) {
+  return (await send("get", route, target, (response) => response.blob())) as Blob;
+}
+
+async function readJson(response: Response): Promise<unknown> {
+  const text = await response.text();
+  const isJson = response.headers.get("content-type")?.includes("json");
+  return isJson && text ? parseJson(SITE ? rewordWithheld(text) : text) : {};
+}
+
+async function send(
+  method: Method,
+  route: string,
+  options: Omit<Options<Method, string>, "body"> & { body?: unknown },
+  read: (response: Response) => Promise<unknown>,
+): Promise<unknown> {
   const { body, reason, signal } = options;
   const headers = new Headers(options.headers);
   if (method !== "get" && csrfToken) headers.set("molecule-csrf-token", csrfToken);
   if (body !== undefined) headers.set("content-type", "application/json");
   if (reason) headers.set("molecule-reason", encodeURIComponent(reason));
   if (isRelayed(route)) headers.set("molecule-site", SITE);
-  let response: Response, text: string;
+  let response: Response, value: unknown;
   try {
     response = await fetch(apiUrl(route, options), {
       method: method.toUpperCase(),
@@ -87,16 +107,14 @@ export async function request<M extends Method, R extends Route<M>>(
       body: body === undefined ? undefined : JSON.stringify(body),
       signal,
     });
-    text = await response.text();
+    value = await (response.ok ? read : readJson)(response);
   } catch (error) {
-    if (signal?.aborted) throw error;
+    if (signal?.aborted || error instanceof SyntaxError) throw error;
     const advice =
       method === "get" ? "" : " Check whether the change took effect before you retry.";
     const detail = `No node responded. Check your connection and that the cluster runs.${advice}`;
     throw new ApiError(0, { code: "unreachable", detail, retryable: true });
   }
-  const isJson = response.headers.get("content-type")?.includes("json");
-  const value = isJson && text ? parseJson(SITE ? rewordWithheld(text) : text) : {};
   if (!response.ok) throw new ApiError(response.status, value as ApiError["problem"]);
-  return value as Result<M, R>;
+  return value;
 }

@@ -59,8 +59,21 @@ class ApiContext:
         """
         filters = query_parameters.validate(request, query, limits=self.limits)
         fresh = filters.pop("fresh", "false") == "true"
+        reply = await self.fetch(request, operation, name=name, query=filters, fresh=fresh)
+        return raw_json_response(reply.json, age_ms=reply.age_ms)
+
+    async def fetch(
+        self,
+        request: Request,
+        operation: ReadOperation,
+        *,
+        name: str,
+        query: Mapping[str, str],
+        fresh: bool,
+    ) -> ReadReply:
+        """Read a resource for the request's caller, with query parameters that are valid."""
         read_request = build_read_request(
-            operation, name, caller=request_caller(request), query=filters, fresh=fresh
+            operation, name, caller=request_caller(request), query=query, fresh=fresh
         )
         pending = retry.call_with_retries(
             lambda left_s: self.node_client.read(
@@ -70,8 +83,7 @@ class ApiContext:
             within_s=self.limits.gateway_wait_for_leader_ms / 1000,
         )
         # Reads have no side effects, so they are safe to retry.
-        reply = await with_definite_errors(pending)
-        return raw_json_response(reply.json, age_ms=reply.age_ms)
+        return await with_definite_errors(pending)
 
     async def act(
         self,

@@ -5,10 +5,11 @@ models only by name. Building all schemas would double a gateway's startup time,
 are ever asked for the document.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from pydantic import BaseModel
+from starlette.responses import Response
 
 from molecule.api.http.problems import MEDIA_TYPE
 
@@ -55,6 +56,13 @@ def response_docs(
     }
     responses["default"] = _PROBLEM
     return {"responses": responses, "status_code": status}
+
+
+def file_response_docs(description: str, media_types: Iterable[str]) -> dict[str, Any]:
+    """Return route arguments that document a text file as the response, and the default error."""
+    content = {media_type: {"schema": {"type": "string"}} for media_type in media_types}
+    responses = {200: {"description": description, "content": content}, "default": _PROBLEM}
+    return {"responses": responses, "response_class": Response}
 
 
 def response_models() -> tuple[type[BaseModel], ...]:

@@ -1,4 +1,4 @@
-"""Define the response models for step summaries, document samples, failures and activity."""
+"""Define the response models for steps, progress, document samples, failures and activity."""
 
 from typing import Literal
 
@@ -133,3 +133,30 @@ class Activity(_Outcomes):
     bucket_ms: int
     buckets: list[ActivityBucket]
     processes: list[ProcessActivity]
+
+
+class RowCounts(_Response):
+    """The rows of an execution's long lists. `rejected` counts its dead letters.
+
+    Until the execution finishes, `step`, `done`, `total`, `rows_per_second` and `time_left_ms`
+    describe the latest step that handled a long list. Afterwards, `step` is empty and
+    `rows_per_second` is the mean of the whole execution. An unknown value is null.
+    """
+
+    read: int
+    written: int
+    rejected: int
+    step: str
+    done: int
+    total: int | None
+    total_is_estimate: bool
+    rows_per_second: float | None
+    time_left_ms: int | None
+
+
+class ExecutionProgress(_Response):
+    """The progress of an execution, which is null unless it has a list of over 1,000 documents."""
+
+    execution: str
+    state: ExecutionState
+    progress: RowCounts | None

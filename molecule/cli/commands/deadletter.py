@@ -1,11 +1,16 @@
-"""The `molecule deadletter list` and `show` commands, and the dead letter filters."""
+"""The `molecule deadletter list`, `show` and `export` commands, and the dead letter filters."""
 
+import os
+import sys
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Annotated, Final
 
 from cyclopts import App, Parameter
 
+from molecule.cli.client import output
 from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
     PAGE,
     SHARED,
@@ -15,6 +20,8 @@ from molecule.cli.client.options import (
     non_empty,
     parse_time_ms,
 )
+from molecule.client import operations
+from molecule.client.errors import ClientError
 from molecule.model.effect import ErrorClass
 
 app = App(
@@ -97,3 +104,60 @@ def show(
 ) -> None:
     """Show a dead letter, its document, and how it was resolved."""
     shared.request_and_print(ApiRequest(f"show {dead_letter}", "GET", f"{PATH}/{dead_letter}"))
+
+
+@app.command
+def export(
+    execution: Annotated[str, Parameter(help="Execution ID.")],
+    *,
+    file: Annotated[
+        Path | None,
+        Parameter(name=["--file", "-f"], help="Write to this new file. Default: standard output."),
+    ] = None,
+    file_format: Annotated[
+        operations.FileFormat | None,
+        Parameter(
+            name="--format",
+            help="Default: `jsonl` with `-o json` or a `.jsonl` file, otherwise `csv`.",
+        ),
+    ] = None,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Download all rejected rows (dead letters) of an execution as one CSV or JSON Lines file.
+
+    Each has its record number in the source list, the step, the error and the row's fields.
+    """
+    is_json = shared.output == "json" or (file is not None and file.suffix == ".jsonl")
+    try:
+        call = operations.rejected_rows_request(
+            execution, file_format or ("jsonl" if is_json else "csv")
+        )
+    except ClientError:
+        raise Failure(
+            f"{execution!r} is not an execution ID",
+            hint="see `molecule execution list`; if the ID is empty, a shell variable may be unset",
+            code=ExitCode.WRONG_USAGE,
+        ) from None
+    with shared.cluster() as cluster:
+        content: bytes = cluster.request(call).value
+    if file is not None:
+        _save(file, content)
+    elif sys.stdout.isatty():
+        text = content.decode("utf-8-sig").replace("\r\n", "\n")
+        print(output.escape_control_characters(text), end="")
+    else:
+        sys.stdout.buffer.write(content)
+
+
+def _save(file: Path, content: bytes) -> None:
+    """Write a new file that only its owner can read, because it holds payloads."""
+    try:
+        with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
+            target.write(content)
+    except OSError as error:
+        raise Failure(
+            f"cannot write {file}",
+            why=error.strerror or str(error),
+            hint="give --file the name of a new file in a folder that you can write to",
+        ) from None
+    output.print_status(f"wrote {file}")

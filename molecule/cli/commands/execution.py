@@ -7,7 +7,7 @@ from typing import Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client import bulk_actions, input_documents, output
+from molecule.cli.client import bulk_actions, input_documents, load_progress, output
 from molecule.cli.client.api_client import ApiRequest, ApiResponse, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
@@ -33,6 +33,11 @@ _COLUMNS: Final = (
 _ERROR_WIDTH: Final = 300
 _WAIT_MS_MAX: Final = 30_000
 """Longest wait in a single request. Longer waits use several requests."""
+_REFRESH_MS: Final = 1_000
+"""Longest wait in a single request while progress is shown."""
+_DOCUMENTS_SHOWN_MAX: Final = 1_000
+_DOCUMENTS_SHOWN_OF_MORE: Final = 10
+_SHOWN_LENGTH_MAX: Final = 100_000
 _BATCH_SIZE: Final = 500
 _BATCH_BYTES: Final = 4 * 1024 * 1024
 """Half of the default `submission_body_bytes_max`, the largest body that nodes accept."""
@@ -126,7 +131,8 @@ def submit(
         target["priority"] = priority
     key, is_generated = idempotency_key(key), key is None
     wait_ms = parse_duration_ms(wait, "--wait") if wait else 0
-    with shared.cluster() as cluster:
+    with shared.cluster() as cluster, load_progress.LiveLine(cluster, shared.output) as line:
+        first_ms = min(wait_ms, _REFRESH_MS if line.is_enabled else _WAIT_MS_MAX)
         if each:
             if wait:
                 output.print_status(
@@ -141,16 +147,36 @@ def submit(
                 f"submit to {process}",
                 "POST",
                 PATH,
-                query=_wait_query(wait_ms),
+                query=_wait_query(first_ms),
                 body={**target, "documents": documents, **non_empty(expires=expires)},
                 key=key,
                 is_key_generated=is_generated,
-                wait_s=min(wait_ms, _WAIT_MS_MAX) / 1000,
+                wait_s=first_ms / 1000,
             )
         )
-        ended = _wait_for_result(cluster, answer, wait_ms=wait_ms - _WAIT_MS_MAX)
-    output.show(ended.value, form=shared.output)
+        ended = _wait_for_result(cluster, answer, line, wait_ms=wait_ms - first_ms)
+        line.clear()
+        _print_result(ended.value, form=shared.output, is_watched=line.is_enabled)
+        if wait:
+            line.print_totals(ended.value["execution"], ended.value["state"])
     return _exit_code(ended.value, has_waited=bool(wait)) if wait else ExitCode.DONE
+
+
+def _print_result(result: dict[str, Any], *, form: output.OutputFormat, is_watched: bool) -> None:
+    """Print a result. A terminal gets only the start of a long list, and no large file."""
+    documents = shown = result.get("documents") or []
+    if is_watched:
+        first = documents[:_DOCUMENTS_SHOWN_OF_MORE]
+        candidates = first if len(documents) > _DOCUMENTS_SHOWN_MAX else documents
+        shown = [one for one in candidates if len(output.json_line(one)) <= _SHOWN_LENGTH_MAX]
+    if len(shown) == len(documents):
+        output.show(result, form=form)
+        return
+    output.show({**result, "documents": shown}, form=form)
+    output.print_status(
+        f"the result is large, so {len(shown)} of {len(documents):,} documents are shown; a pipe "
+        "or `-o json` gets them all"
+    )
 
 
 @app.command(name="list")
@@ -239,14 +265,27 @@ def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
 
 @app.command
 def show(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> None:
-    """Show an execution's state, position, attempts and in-doubt effects."""
+    """Show an execution's state, position, attempts, in-doubt effects and row counts."""
     with shared.cluster() as cluster:
         view = cluster.request(ApiRequest(f"show {execution}", "GET", f"{PATH}/{execution}")).value
+        if shared.output == "table" and (progress := load_progress.fetch(cluster, execution)):
+            view |= _progress_fields(cluster, execution, progress)
     if shared.output == "table":
         view = {
             name: value for name, value in view.items() if output.format_value(name, value) != "-"
         }
     output.show(view, form=shared.output)
+
+
+def _progress_fields(
+    cluster: ClusterClient, execution: str, progress: Mapping[str, Any]
+) -> dict[str, str]:
+    command = load_progress.download_command(cluster, execution)
+    return {
+        "rows": load_progress.describe_counts(progress),
+        "progress" if progress["step"] else "mean_rate": load_progress.describe_pace(progress),
+        "rejected_rows": command if progress["rejected"] else "",
+    }
 
 
 @app.command
@@ -270,13 +309,15 @@ def follow(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> int:
 
     With -o json, each event is printed as one line. Exits with 0 only if the execution completed.
     """
-    with shared.cluster() as cluster:
+    with shared.cluster() as cluster, load_progress.LiveLine(cluster, shared.output) as line:
         seen = (0, -1)
         while True:
-            ended = _fetch_result(cluster, execution, wait_ms=1_000)
-            seen = _print_new(cluster, execution, seen, shared.output)
+            ended = _fetch_result(cluster, execution, wait_ms=_REFRESH_MS)
+            seen = _print_new(cluster, execution, seen, shared.output, line)
             if ended.value["state"] not in ACTIVE:
                 break
+            line.update(execution)
+        line.print_totals(execution, ended.value["state"])
     output.print_status(f"{execution} is {ended.value['state']}")
     return _exit_code(ended.value, has_waited=True)
 
@@ -393,12 +434,16 @@ def _batches(items: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any
         yield items[start:]
 
 
-def _wait_for_result(cluster: ClusterClient, answer: ApiResponse, *, wait_ms: int) -> ApiResponse:
+def _wait_for_result(
+    cluster: ClusterClient, answer: ApiResponse, line: load_progress.LiveLine, *, wait_ms: int
+) -> ApiResponse:
+    each_ms = _REFRESH_MS if line.is_enabled else _WAIT_MS_MAX
     while wait_ms > 0 and answer.value["state"] in ACTIVE:
         previous = answer.value
-        answer = _fetch_result(cluster, previous["execution"], wait_ms=min(wait_ms, _WAIT_MS_MAX))
+        line.update(previous["execution"])
+        answer = _fetch_result(cluster, previous["execution"], wait_ms=min(wait_ms, each_ms))
         answer = ApiResponse({**previous, **answer.value}, answer.status)
-        wait_ms -= _WAIT_MS_MAX
+        wait_ms -= each_ms
     return answer
 
 
@@ -425,14 +470,19 @@ def _timeline(cluster: ClusterClient, execution: str, query: dict[str, str]) -> 
 
 
 def _print_new(
-    cluster: ClusterClient, execution: str, seen: tuple[int, int], form: output.OutputFormat
+    cluster: ClusterClient,
+    execution: str,
+    seen: tuple[int, int],
+    form: output.OutputFormat,
+    line: load_progress.LiveLine,
 ) -> tuple[int, int]:
     cursor = f"{seen[0]}.{seen[1]}" if seen[1] >= 0 else ""
     while True:
         page = _timeline(cluster, execution, non_empty(limit="500", cursor=cursor)).value
         rows = [row for row in page["items"] if (row["index"], row["number"]) > seen]
-        _print_rows(rows, form)
         if rows:
+            line.clear()
+            _print_rows(rows, form)
             seen = (rows[-1]["index"], rows[-1]["number"])
         cursor = page.get("next") or ""
         if not cursor:

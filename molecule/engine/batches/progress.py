@@ -9,6 +9,7 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Batch, count_documents
+from molecule.model.effect import Effect
 from molecule.model.encoding.load_progress import LoadProgress
 
 _CHECKPOINT_EVERY_US: Final = 2_000_000
@@ -35,19 +36,31 @@ def record_step(
     left = count_documents(inputs.items[finished:])
     done += count_documents(inputs.items[:finished])
     _record(run, node, done, done + left, started_at_ms)
+    if node.type == "combine" and not left:
+        of(run).combined = done
 
 
 def record_reading(run: Run, frame: Effects, count: int, share: float = 0.0) -> None:
     """Record that an operation has read `count` values, which are `share` of all."""
     _record(run, frame.node, count, int(count / share) if share else 0, frame.started_at_ms)
+    of(run).is_reading = True
 
 
 def count_read(run: Run, frame: Effects, values: tuple[Any, ...]) -> None:
-    """Count an operation's result if it is a long list."""
+    """Count an operation's result if it is a long list, or the rows of the files it wrote."""
+    if run.load is not None and run.load.combined and _has_written_all(frame):
+        run.load.written, run.load.combined = run.load.written + run.load.combined, 0
     if any(type(value) is Batch for value in values):
         count = count_values(values)
         of(run).read += count
-        record_reading(run, frame, count, 1.0)
+        _record(run, frame.node, count, count, frame.started_at_ms)
+
+
+def _has_written_all(frame: Effects) -> bool:
+    """Return whether a step that writes single documents has succeeded with its last one."""
+    is_write = frame.node.effect is not Effect.PURE and not frame.node.spec.inside
+    is_last = frame.next == len(frame.sequence.documents) - 1
+    return is_write and is_last and frame.batching is None and frame.failed is None
 
 
 def count_values(values: Iterable[Any]) -> int:
@@ -66,5 +79,5 @@ def on_rows_read(run: Run, event: RowsRead) -> None:
 def _record(run: Run, node: StepNode, done: int, total: int, started_at_ms: int) -> None:
     load = of(run)
     load.step, load.done, load.total = node.path, done, total
-    load.started_at_ms, load.at_ms = started_at_ms, run.now_ms
+    load.started_at_ms, load.at_ms, load.is_reading = started_at_ms, run.now_ms, False
     run.wants_commit = run.wants_commit or run.progress.spent_us > _CHECKPOINT_EVERY_US

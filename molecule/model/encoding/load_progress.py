@@ -11,6 +11,8 @@ import orjson
 
 FIELD: Final = "progress"
 """The top-level field of a checkpoint that holds the progress."""
+EVENT: Final = "load"
+"""The kind of the timeline event that holds the final counts."""
 
 
 @dataclass(slots=True)
@@ -28,9 +30,20 @@ class LoadProgress:
     total: int = 0
     started_at_ms: int = 0
     at_ms: int = 0
+    combined: int = 0
+    """The documents that `combine` has put into files which are not written yet."""
+    is_reading: bool = False
+    """Whether the step is still reading, so that `read` does not include `done` yet."""
+
+    @property
+    def totals(self) -> tuple[int, int]:
+        """The documents read, including those of an unfinished read, and the documents written."""
+        return self.read + (self.done if self.is_reading else 0), self.written
 
 
 def from_checkpoint(position: bytes) -> LoadProgress | None:
     """Return the progress in a checkpoint, or None if the execution has had no long list."""
+    if FIELD.encode() not in position:
+        return None  # Parsing a large checkpoint would take much longer than this search.
     fields = orjson.loads(position).get(FIELD)
     return LoadProgress(**fields) if fields else None

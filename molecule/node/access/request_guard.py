@@ -41,6 +41,7 @@ class RequestGuard:
             request.actor = actor = await self.authenticator.authenticate(call.credentials)
             await self.authorizer.authorize(actor, call)
             self.payloads.check_request(actor, call)
+            await self.payloads.check_download(actor, call)
             if self.auditor is not None:
                 await self.auditor.announce(request)
             request.view = await self._handle(actor, call, handle)

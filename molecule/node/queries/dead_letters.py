@@ -16,12 +16,13 @@ from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.encoding import lossless_json, payload
-from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming.ids import LetterId
 from molecule.node.access import visibility
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
+from molecule.storage import sql_queries
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow
 from molecule.storage.state_store import StateStore
 
@@ -29,6 +30,8 @@ STATES: Final = ("open", "redriven", "discarded")
 _SCANNED_ROWS_MAX: Final = 1_000
 """The maximum number of rows scanned for one page."""
 _DEFAULT_LIMIT: Final = 100
+_PAGE_BYTES: Final = 1 << 20
+"""A page with documents ends once they have this size."""
 _NAME_LENGTH_MAX: Final = 30
 
 
@@ -77,6 +80,26 @@ class DeadLetterQueries:
             cursor, rows_left = page.cursor, rows_left - limit
             if not cursor or len(items) == limit or rows_left <= 0:
                 return {"items": items, "next": cursor or None}
+
+    @handles_read(operations.LIST_REJECTED_ROWS)
+    async def rejected_rows(self, name: str, query: Mapping[str, str]) -> View:
+        """Return a page of an execution's dead letters with their documents, newest first."""
+        execution, cursor = await self._execution(name, {}), query.get("cursor", "")
+        if parent := execution.get("part_of"):
+            raise InvalidInput(f"the dead letters of {name} belong to its parent; use {parent}")
+        page = await self._store.dead_letters(
+            DeadLetterQuery(execution=name), cursor=cursor, limit=self._page_size_max
+        )
+        if execution["dead_letters"] and not (page.rows or cursor or page.cursor):
+            raise Purged(f"the dead letters of {name} were purged")
+        items: list[View] = []
+        size_bytes = 0
+        for row in page.rows:
+            items.append({**self._summary(row), "documents": await self.documents(row)})
+            size_bytes += row.size_bytes
+            if size_bytes >= _PAGE_BYTES:
+                return {"items": items, "next": sql_queries.dead_letter_cursor(row)}
+        return {"items": items, "next": page.cursor or None}
 
     async def row(self, name: str) -> DeadLetterRow:
         """Return a dead letter's row. Raises `NotFound` if it does not exist or was purged."""

@@ -4,15 +4,18 @@ import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final
 
+import orjson
+
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.model.encoding import lossless_json, quoted_secrets
-from molecule.model.errors import NotFound
+from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import document_samples
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries import load_progress
 from molecule.node.queries.executions import ExecutionQueries
 from molecule.node.queries.step_summary import StepSummary
 from molecule.storage.state_store import StateStore
@@ -47,8 +50,18 @@ class StepQueries:
             left = await self._add_timeline(summary, part, left, is_part=True)
         live = self._state().executions.get(ExecutionId(name))
         awaited = live.progress.awaited if live and live.progress else ()
+        if live is not None and (step := await self._loading_step(name)):
+            summary.mark_open(step)
         view = summary.view(execution, (signal.name for signal in awaited))
         return {**view, "purged": is_purged}
+
+    async def _loading_step(self, name: str) -> str:
+        """Return the step that is partway through a long list, which has no timeline event yet."""
+        try:
+            load = await load_progress.read_checkpointed(self._store, self._payloads, name)
+        except (Unavailable, orjson.JSONDecodeError):
+            return ""  # The timeline alone still gives a useful summary.
+        return load.step if load and (load.is_reading or load.done < load.total) else ""
 
     async def _add_timeline(
         self, summary: StepSummary, name: str, left: int, *, is_part: bool

@@ -28,6 +28,7 @@ from molecule.node.queries.execution_steps import StepQueries
 from molecule.node.queries.executions import ExecutionQueries
 from molecule.node.queries.in_doubt_requests import InDoubtRequestQueries
 from molecule.node.queries.list_pages import page_of
+from molecule.node.queries.load_progress import ProgressQueries
 from molecule.node.queries.outcomes import OutcomeQueries
 from molecule.node.queries.queues import QueueQueries
 from molecule.node.queries.tables import TableQueries
@@ -111,6 +112,7 @@ class QueryRouter:
             AlertQueries(state),
             TopicQueries(),
             InDoubtRequestQueries(store=store, payloads=payloads, execution=self.executions.get),
+            ProgressQueries(store=store, payloads=payloads, execution=self.executions.get),
             EnvironmentQueries(state),
             *extra_owners,
         )

@@ -61,6 +61,11 @@ class StepSummary:
             else:
                 self._add_attempt_event(event)
 
+    def mark_open(self, path: str) -> None:
+        """Show a step as under way, unless the timeline already has a finished run of it."""
+        if path not in self._steps:
+            self._open.add(path)
+
     def _step(self, event: View, path: str, *, is_part: bool = False) -> _Step:
         step = self._steps.get(path)
         if step is None:

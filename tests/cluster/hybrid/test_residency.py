@@ -121,7 +121,7 @@ async def read_everything(relayed: RelayedSite) -> None:
     await get("processes/awaits")
     await get("network")
     for name, execution in executions.items():
-        for part in ("", "/timeline", "/steps", "/why", "/result"):
+        for part in ("", "/timeline", "/steps", "/progress", "/why", "/result"):
             await get(f"executions/{execution}{part}")
         if name != "imports":  # The properties of this document include its file's name.
             await get(f"executions/{execution}/documents")

@@ -228,7 +228,12 @@ function Targets({ rollout }: { rollout: Rollout }) {
             header: "Failed",
             kind: "number",
             isHidden: rollout.stages < 2,
-            cell: (row) => <Count value={row.failures} tone="danger" />,
+            cell: (row) =>
+              row.age_ms === null && !row.failures ? (
+                <span className="muted">–</span>
+              ) : (
+                <Count value={row.failures} tone="danger" />
+              ),
           },
           {
             header: "Actions",

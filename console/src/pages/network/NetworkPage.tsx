@@ -182,7 +182,10 @@ function Destinations({ report }: { report: Report }) {
               CONNECTION,
               ENVIRONMENT,
               USED_BY,
-              { header: "Listens on", cell: (row) => `${row.host}:${row.port}` },
+              {
+                header: "Listens on",
+                cell: (row) => <code>{formatAddress(row.host, row.port)}</code>,
+              },
             ]}
           />
         </Card>

@@ -60,6 +60,13 @@ class PayloadGuard:
         if any(name in ("key", "error") or name.startswith("track.") for name in filters):
             self._check_search(actor, call.operation.permission, labelled_resource(filters))
 
+    async def check_download(self, actor: Actor, call: ApiCall) -> None:
+        """Raise `Denied` for a file of payloads that `actor` may not read."""
+        if call.operation == ops.LIST_REJECTED_ROWS and not await self._may_read_target(
+            actor, call
+        ):
+            raise policy.denial(actor, READ_PAYLOADS, "to download rejected rows")
+
     def _check_search(self, actor: Actor, permission: str, searched: Resource) -> None:
         """Require `payload.read` for every process in which the search can find something."""
         if policy.allows(actor, READ_PAYLOADS, searched):

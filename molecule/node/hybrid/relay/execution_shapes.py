@@ -88,7 +88,7 @@ _FACTS: Final = record(
     silent_for_ms verifiable sent_after_ms failures retry_at_ms dead_letters before higher held
     parts place waiting let_through at_once under_way per_ms booked_ms expected_at_ms opened_at_ms
     open_until_ms since_index queued_ms running_ms waiting_ms parked_ms total_ms steps_ms tries
-    caught_errors""",
+    caught_errors rows_read rows_written""",
     part=lambda value, disclosure: name(value, disclosure) or number(value, disclosure),
     limit=lambda value, disclosure: name(value, disclosure) or number(value, disclosure),
     reason=REASON,
@@ -132,6 +132,12 @@ STEPS: Final = record(
         )
     ),
     attempts=list_of(record("node outcome", "attempt started_at_ms ended_at_ms", reason=REASON)),
+)
+PROGRESS: Final = record(
+    "execution state",
+    progress=record(
+        "step", "read written rejected done total total_is_estimate rows_per_second time_left_ms"
+    ),
 )
 DOCUMENT_SAMPLE: Final = record("execution step state hint", "total truncated", documents=DOCUMENTS)
 IN_DOUBT_REQUEST: Final = record("outcome", sent=content)

@@ -13,6 +13,7 @@ from molecule.model.errors import (
 )
 from molecule.model.hybrid.relay import CONTROL_SITE, READ_SITE, RelayedCaller
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.relay import callers
 from molecule.node.hybrid.relay.field_rules import Disclosure
@@ -59,9 +60,11 @@ class SitePolicy:
         site, state = self.disclosure().site, error.facts.get("state")
         if isinstance(error, Denied):
             permission = str(error.facts.get("permission", ""))
+            is_unshared = permission == READ_PAYLOADS and not self.settings.share
+            setting = "site.share" if is_unshared else "site.environments"
             return Forbidden(
                 f"site {site} denied {permission or 'the request'} for {target}; check your grants "
-                "at the hub, and the site's setting `site.environments`",
+                f"at the hub, and the site's setting `{setting}`",
                 permission=permission,
             )
         residency = self._context.residency

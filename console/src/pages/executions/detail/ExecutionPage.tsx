@@ -15,6 +15,7 @@ import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
 import { Explanation } from "./Explanation";
 import { InputAndResult } from "./Documents";
+import { LoadProgress } from "./LoadProgress";
 import { RetriedNotice } from "./RetriedNotice";
 import { SentTo } from "./SentTo";
 import { Steps } from "./Steps";
@@ -86,6 +87,7 @@ function Details({ execution }: { execution: Execution }) {
           <InDoubtEffects execution={execution} />
         </Card>
       )}
+      <LoadProgress execution={execution} />
       <Card>
         <Summary execution={execution} />
       </Card>

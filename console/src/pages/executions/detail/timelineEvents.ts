@@ -32,6 +32,7 @@ const KINDS: Record<string, readonly [label: string, tone: Tone]> = {
   cancel: ["Cancel requested", "warning"],
   given_up: ["Failed by an operator", "danger"],
   key_free: ["Key released", "neutral"],
+  load: ["Load totals", "neutral"],
   truncated: ["Timeline full", "warning"],
 };
 const FACT_NAMES: Record<string, string> = {

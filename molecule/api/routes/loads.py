@@ -1,0 +1,95 @@
+"""Serve the progress of an execution that loads long lists, and the file of its rejected rows."""
+
+import asyncio
+import re
+from typing import Any, Final
+
+from fastapi import APIRouter, Request
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import file_response_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, Parameter, parameter_docs
+from molecule.api.routes.executions import ExecutionName
+from molecule.api.schemas.monitoring import ExecutionProgress
+from molecule.model import operations
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import Forbidden, InvalidInput
+
+_FORMAT: Final = (Parameter("format", "`csv` (default) or `jsonl` for JSON Lines."),)
+_MEDIA_TYPES: Final = {"csv": "text/csv", "jsonl": "application/x-ndjson"}
+_FILE_MIB_MAX: Final = 128
+"""Bounds the gateway's memory, because the rows are sorted and the CSV header needs them all."""
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for loads."""
+    routes = APIRouter(tags=["executions"])
+
+    @routes.get(
+        "/executions/{execution}/progress",
+        **response_docs(ExecutionProgress),
+        openapi_extra=parameter_docs((FRESH,)),
+    )
+    async def progress(request: Request, execution: ExecutionName) -> Response:
+        """Get the rows that an execution has read, written and rejected, its rate and time left."""
+        return await api.read(request, operations.GET_PROGRESS, name=execution, query=(FRESH,))
+
+    @routes.get(
+        "/executions/{execution}/rejected-rows",
+        **file_response_docs("The rejected rows, in source order.", _MEDIA_TYPES.values()),
+        openapi_extra=parameter_docs(_FORMAT),
+    )
+    async def rejected_rows(request: Request, execution: ExecutionName) -> Response:
+        """Download all dead letters of an execution as one file. Needs `payload.read`.
+
+        `record_number` is the position of the row in its source list, from 1. A header or a line
+        break within a field makes it differ from the line number.
+        """
+        form = query_parameters.validate(request, _FORMAT, limits=api.limits).get("format", "csv")
+        if form not in _MEDIA_TYPES:
+            raise InvalidInput(f"format must be csv or jsonl, not {form!r}")
+        dead_letters = await _read_all(api, request, execution)
+        name = re.sub(r"[^\w-]", "_", execution, flags=re.ASCII)
+        headers = {
+            "content-disposition": f'attachment; filename="rejected-{name}.{form}"',
+            "cache-control": "no-store",
+        }
+        content = await asyncio.to_thread(_format, dead_letters, form)
+        return Response(content, headers=headers, media_type=_MEDIA_TYPES[form])
+
+    return routes
+
+
+async def _read_all(api: ApiContext, request: Request, execution: str) -> list[Any]:
+    dead_letters: list[Any] = []
+    query: dict[str, str] = {}
+    size_bytes = 0
+    while True:
+        reply = await api.fetch(
+            request, operations.LIST_REJECTED_ROWS, name=execution, query=query, fresh=True
+        )
+        page, size_bytes = lossless_json.loads_stored(reply.json), size_bytes + len(reply.json)
+        if "payloads" in page.get("withheld", ()):
+            raise Forbidden(
+                "downloading rejected rows needs `payloads` in the site's setting `site.share`; "
+                "repeat the request at the site"
+            )
+        if size_bytes > _FILE_MIB_MAX << 20:
+            raise InvalidInput(
+                f"the dead letters of {execution} exceed {_FILE_MIB_MAX} MiB, the limit for one "
+                f"file; list them with `molecule deadletter list --execution {execution}`"
+            )
+        dead_letters += page["items"]
+        if not page["next"]:
+            return dead_letters
+        query = {"cursor": page["next"]}
+
+
+def _format(dead_letters: list[Any], form: str) -> bytes:
+    # Importing the CSV writer would slow down the start of every gateway.
+    from molecule.api.http import rejected_rows_file
+
+    write = rejected_rows_file.to_csv if form == "csv" else rejected_rows_file.to_json_lines
+    return write(dead_letters)
