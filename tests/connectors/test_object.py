@@ -28,6 +28,7 @@ from tests.components.builders import REGISTRY, Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.connectors import seaweedfs_server, tcp_proxy
 from tests.connectors.seaweedfs_server import KEY, READER, SECRETS, Server
+from tests.fakes.long_reads import read_with_builder
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -208,6 +209,16 @@ async def test_an_object_is_read_in_its_format(client: ObjectClient, server: Ser
     await performed(client, parquet, [{"a": 1}, {"a": 2}])
     reply = await performed(client, GET % ", format: parquet", {"path": "a.parquet"})
     assert reply.values == ({"a": 1}, {"a": 2})
+
+
+async def test_a_long_object_is_parsed_range_by_range(
+    client: ObjectClient, server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("molecule.connectors.object.get.DOWNLOAD_BYTES_MAX", 10)
+    monkeypatch.setattr("molecule.connectors.object.get.PART_BYTES", 3_001)
+    await server.bucket().put_async("a.csv", b"a,b\n" + b"1,2\n" * 2_000)
+    values = await read_with_builder(client, "object.get", "a.csv")
+    assert values == [{"a": "1", "b": "2"}] * 2_000
 
 
 async def test_too_large_an_object_and_too_many_are_errors(

@@ -19,6 +19,7 @@ from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, committed_move, let_pass, performed
 from tests.connectors import tcp_proxy
 from tests.connectors.file_servers import SERVERS, WORD, FileServer
+from tests.fakes.long_reads import read_with_builder
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -98,6 +99,19 @@ async def test_a_file_is_read_in_its_format_and_its_bounds(
     await small.close()
     assert (await error_of(client, "read", "path: in/none")).error_code == "not_found"
     assert (await error_of(client, "read", "path: in")).error_code == "not_allowed"
+
+
+async def test_a_long_file_is_parsed_while_it_arrives(
+    server: FileServer, client: RemoteFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(read, "DOWNLOAD_BYTES_MAX", 10)
+    server.put("a.csv", "a,b\n" + f"1,{'x' * 900}\n" * 900)
+    server.put("bad.csv", "a,b\n1,2\n3\n" + "1,2\n" * 500_000)
+    connector = type(client).__name__.lower()
+    with pytest.raises(StepError, match=r"bad\.csv:3: the row has 1 fields"):
+        await read_with_builder(client, f"{connector}.read", "bad.csv")
+    values = await read_with_builder(client, f"{connector}.read", "a.csv")
+    assert values == [{"a": "1", "b": "x" * 900}] * 900
 
 
 async def test_a_large_file_is_stored_part_by_part(

@@ -6,6 +6,7 @@ Corrupt or truncated input raises `UnreadableInput`, even if that is only detect
 import bz2
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from io import BytesIO
 from typing import Final
 
 from molecule.component.formats.records import UnreadableInput
@@ -16,19 +17,19 @@ _OUT_BYTES: Final = 256 * 1024
 _JOINED_BYTES_MAX: Final = 64 * 1024 * 1024
 
 
-def join_chunks(chunks: Iterable[bytes]) -> bytes:
+def join_chunks(chunks: Iterable[bytes], bytes_max: int | None = None) -> bytes:
     """Join all chunks, for formats that need random access.
 
     Raises `UnreadableInput` if the input exceeds the size limit.
     """
-    content = bytearray()
+    content, bytes_max = BytesIO(), bytes_max or _JOINED_BYTES_MAX
     for chunk in chunks:
-        content += chunk
-        if len(content) > _JOINED_BYTES_MAX:
+        content.write(chunk)
+        if content.tell() > bytes_max:
             raise UnreadableInput(
-                f"the file is larger than the limit of {_JOINED_BYTES_MAX} bytes for this format"
+                f"the file is larger than the limit of {bytes_max} bytes for this format"
             )
-    return bytes(content)
+    return content.getvalue()
 
 
 def decompress(chunks: Iterable[bytes], compression: str) -> Iterable[bytes]:

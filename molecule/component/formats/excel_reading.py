@@ -29,13 +29,15 @@ _CORRUPTION_ERRORS: Final = (
 )  # fmt: skip
 """The exceptions that openpyxl raises for various kinds of corrupt files."""
 _NUMBER_BYTES: Final = 8
+_LONG_FILE_BYTES_MAX: Final = 256 * 1024 * 1024
+"""Workbooks of this size typically exceed the limit on their uncompressed size."""
 
 
 def excel_records(
     chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
 ) -> Iterator[ReadResult]:
     """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
-    content = join_chunks(chunks)
+    content = join_chunks(chunks, _LONG_FILE_BYTES_MAX if options.in_blocks else None)
     try:
         title, rows, skipped = sheet_rows(content, layout, options)
         yield from _SheetReader(title, options, layout).records(rows, skipped)

@@ -24,6 +24,7 @@ __all__ = [
     "ExcelLayout",
     "FixedLayout",
     "Hl7Layout",
+    "JsonLayout",
     "Layout",
     "ParquetLayout",
     "XmlLayout",
@@ -75,7 +76,23 @@ class ParquetLayout:
     columns: Mapping[str, str] = field(default_factory=dict)
 
 
-Layout = CsvLayout | FixedLayout | EdiLayout | Hl7Layout | XmlLayout | ExcelLayout | ParquetLayout
+@dataclass(frozen=True, slots=True)
+class JsonLayout:
+    """JSON settings for reading. `record` is the path of the array that holds the records."""
+
+    record: tuple[str, ...]
+
+
+Layout = (
+    CsvLayout
+    | FixedLayout
+    | EdiLayout
+    | Hl7Layout
+    | XmlLayout
+    | ExcelLayout
+    | ParquetLayout
+    | JsonLayout
+)
 
 
 def read_layout(format_: str, value: Any) -> Layout | None:
@@ -98,6 +115,8 @@ def read_layout(format_: str, value: Any) -> Layout | None:
                 "record element"
             )
         return xml_layout(SettingsReader(value, "layout"))
+    if format_ == "json" and value is not None:
+        return _json(SettingsReader(value, "layout"))
     if format_ in STANDARDS:
         return edi_layout(
             SettingsReader({} if value is None else value, "layout"), STANDARDS[format_]
@@ -116,6 +135,17 @@ def read_layout(format_: str, value: Any) -> Layout | None:
     if value is not None:
         raise InvalidConfig(f"layout: format {format_} has no layout settings; remove `layout`")
     return None
+
+
+def _json(settings: SettingsReader) -> JsonLayout:
+    settings.reject_unknown("record")
+    text = settings.text("record")
+    path = () if text == "$" else tuple(text.split("/"))
+    if not all(path) or text.startswith(("$.", "$/", "$[")):
+        raise settings.error(
+            "record", "must be the path of an array, such as data/items, or $ for the whole file"
+        )
+    return JsonLayout(path)
 
 
 def _parquet(settings: SettingsReader) -> ParquetLayout:

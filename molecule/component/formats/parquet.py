@@ -8,7 +8,8 @@ Invariant: no digit is lost, and highly compressed files are read in batches wit
 import datetime as dt
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final, Self
+from io import BytesIO
+from typing import IO, Any, Final, Self
 
 from molecule.component.formats.decompression import join_chunks
 from molecule.component.formats.layouts import ParquetLayout
@@ -17,12 +18,16 @@ from molecule.component.formats.records import (
     ReadOptions,
     ReadResult,
     Record,
+    RecordBlock,
     UnreadableInput,
 )
+from molecule.component.formats.streaming.spooled_input import file_system_of, spooled
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
 from molecule.component.sql_columns import columns_of
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
 from molecule.model.settings.optional_extras import install_hint
 
@@ -46,6 +51,13 @@ _SELECT_ALL: Final = f"SELECT * FROM read_parquet('{_PATH}')"  # noqa: S608 - a 
 _NANOSECOND_TYPE: Final = "TIMESTAMP_NS"
 """The timestamp type that pandas writes. DuckDB's Python API would drop its nanoseconds."""
 _MICROSECOND_DIGITS: Final = 6
+_INTEGER_TYPES: Final = frozenset({"TINYINT", "SMALLINT", "INTEGER", "BIGINT"})
+_PLAIN_TYPES: Final = _INTEGER_TYPES | {"VARCHAR"}
+"""Types whose cells are document values, except for integers that a float cannot hold."""
+_SHORT_TYPES: Final = _INTEGER_TYPES | {
+    "BOOLEAN", "FLOAT", "DOUBLE", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE",
+}  # fmt: skip
+_SHORT_LENGTH_MAX: Final = 40
 _BATCH_ROWS: Final = 1_000
 _MESSAGE_LENGTH_MAX: Final = 200
 
@@ -53,7 +65,7 @@ _MESSAGE_LENGTH_MAX: Final = 200
 class _InMemoryDatabase:
     """A context manager for an in-memory DuckDB database with one in-memory file."""
 
-    def __init__(self, content: bytes | None = None) -> None:
+    def __init__(self, content: bytes | None = None, *, file: IO[bytes] | None = None) -> None:
         try:
             import duckdb
             from fsspec.implementations.memory import MemoryFileSystem
@@ -71,7 +83,7 @@ class _InMemoryDatabase:
         if content is not None:
             self._files.pipe_file(_PATH, content)
         self._database = duckdb.connect(":memory:", config=_SETTINGS)
-        self._database.register_filesystem(self._files)
+        self._database.register_filesystem(self._files if file is None else file_system_of(file))
         self._database.execute(_LOCKDOWN_SQL)
 
     def __enter__(self) -> Self:
@@ -92,9 +104,13 @@ class _InMemoryDatabase:
 
 def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
-    with _InMemoryDatabase(join_chunks(chunks)) as memory:
+    with (
+        spooled(chunks) if options.in_blocks else BytesIO(join_chunks(chunks)) as file,
+        _InMemoryDatabase(file=file) as memory,
+    ):
         try:
             cursor = memory.execute(_SELECT_ALL)
+            declared = [str(kind) for _, kind, *_ in cursor.description]
             exact = [
                 str(name) for name, kind, *_ in cursor.description if str(kind) == _NANOSECOND_TYPE
             ]
@@ -108,6 +124,10 @@ def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[R
             read.update(dict.fromkeys(exact, _instant))
             number = 0
             while rows := cursor.fetchmany(_BATCH_ROWS):
+                if options.in_blocks and (block := _block(number, rows, read, declared, options)):
+                    yield block
+                    number += len(rows)
+                    continue
                 for row in rows:
                     yield _record(number, row, read, options.record_bytes_max)
                     number += 1
@@ -124,6 +144,33 @@ def _instant(cell: str | None) -> str | None:
     _, _, part = cell.partition(".")
     is_longer = len(part) > _MICROSECOND_DIGITS
     return cell.replace(" ", "T") if is_longer else dt.datetime.fromisoformat(cell).isoformat()
+
+
+def _block(
+    number: int,
+    rows: Sequence[Sequence[Any]],
+    read: Mapping[str, CellReader],
+    declared: Sequence[str],
+    options: ReadOptions,
+) -> RecordBlock | None:
+    """Return the rows by column, or None if one of them may be a bad record."""
+    columns, size_bytes, longest = {}, 0, 0
+    for (name, to), kind, cells in zip(
+        read.items(), declared, zip(*rows, strict=True), strict=True
+    ):
+        column = Column(list(cells), declared=kind)
+        if kind not in _PLAIN_TYPES or column.kind is Kind.ANY:
+            try:
+                column = Column(list(map(to, cells)), declared=kind)
+            except UnsupportedValue:
+                return None
+        columns[name] = column
+        lengths = list(map(len, map(str, cells))) if kind not in _SHORT_TYPES else None
+        size_bytes += sum(lengths) if lengths else len(cells)
+        longest += max(lengths) if lengths else _SHORT_LENGTH_MAX
+    if longest > options.record_bytes_max:
+        return None
+    return RecordBlock(number, number + 1, Rows(len(rows), columns), size_bytes)
 
 
 def _record(

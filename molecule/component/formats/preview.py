@@ -67,7 +67,8 @@ def read_values(
     `UnreadableInput` or `InvalidConfig`.
     """
     options, layout = _options(source, settings)
-    is_whole_file = options.format in SINGLE_RECORD_FORMATS and options.compression != "zip"
+    is_single = options.format in SINGLE_RECORD_FORMATS and options.layout is None
+    is_whole_file = is_single and options.compression != "zip"
     try:
         for record in (read_all if keeps_all else read)(source.chunks(), options):
             if isinstance(record, BadRecord):
@@ -78,7 +79,7 @@ def read_values(
                     return
             elif isinstance(record.value, bytes):
                 yield base64.b64encode(record.value).decode()
-            elif options.format == "json" and isinstance(record.value, list):
+            elif is_single and isinstance(record.value, list):
                 yield from record.value
             else:
                 yield record.value
@@ -102,7 +103,9 @@ def _options(source: Source, settings: Settings) -> tuple[ReadOptions, dict[str,
     if format_ == "xml" and layout is None:
         layout = {"record": detect_record(_first_content(source, compression, members)[1])}
     bytes_max = settings.record_bytes_max or (
-        settings.file_bytes_max if format_ in SINGLE_RECORD_FORMATS else _RECORD_BYTES_MAX
+        settings.file_bytes_max
+        if format_ in SINGLE_RECORD_FORMATS and layout is None
+        else _RECORD_BYTES_MAX
     )
     parsed = read_layout(format_, layout)
     options = ReadOptions(

@@ -2,8 +2,8 @@
 
 An invalid record is yielded as a `BadRecord` and reading continues. `UnreadableInput` is raised
 only when nothing further can be read. Memory use is one record plus a bounded lookahead, regardless
-of input size, with two exceptions. JSON, text and bytes are a single record. Excel and Parquet keep
-their index at the end, so the whole compressed file is held in memory.
+of input size, with two exceptions. Text, bytes and JSON without a layout are a single record. Excel
+and Parquet keep their index at the end, so the whole compressed file is held.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -26,12 +26,14 @@ from molecule.component.formats.layouts import (
     ExcelLayout,
     FixedLayout,
     Hl7Layout,
+    JsonLayout,
     ParquetLayout,
     XmlLayout,
 )
 from molecule.component.formats.parquet import parquet_records
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
+    JSON_ITEMS_FIX,
     LINES,
     BadRecord,
     ReadOptions,
@@ -39,6 +41,7 @@ from molecule.component.formats.records import (
     Record,
     UnreadableInput,
 )
+from molecule.component.formats.streaming.json_items import json_items
 from molecule.component.formats.text_input import (
     NumberedLine,
     detect_cr_lines,
@@ -125,7 +128,9 @@ def _read_xml(
 def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     plain, options = select_charset(chunks, options)
     layout = options.layout
-    if options.format in {"json", "text"}:
+    if isinstance(layout, JsonLayout):
+        yield from json_items(plain, options, layout.record, _json_problem)
+    elif options.format in {"json", "text"}:
         yield from _single_record(plain, options)
     elif isinstance(layout, EdiLayout):
         yield from edi_records(plain, options, layout)
@@ -265,7 +270,7 @@ def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[Re
         if len(content) > options.record_bytes_max:
             raise UnreadableInput(
                 f"the content is larger than the limit of {options.record_bytes_max} bytes "
-                "for one record"
+                "for one record" + (f"; {JSON_ITEMS_FIX}" if options.format == "json" else "")
             )
     try:
         yield Record(0, 1, _value(bytes(content), options), len(content))

@@ -130,7 +130,7 @@ class Record(_Numbered):
 
 @dataclass(frozen=True, slots=True)
 class RecordBlock(Record):
-    """Consecutive valid records, held by column. `line` is that of the first."""
+    """Consecutive valid records. `line` is where the block starts."""
 
     value: Rows
 

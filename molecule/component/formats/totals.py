@@ -1,5 +1,6 @@
 """Recognize a row of totals: a label, and numbers that are the sums of their columns."""
 
+import contextlib
 import math
 import re
 from collections.abc import Sequence
@@ -63,7 +64,7 @@ class ColumnSums:
             total = None
             for notation in notations:
                 if total is None or not is_alike:
-                    total = _sum(lines, notation)
+                    total = _column_sum(columns[at], lines, notation)
                 self._sums[at, notation] += total
                 if math.isnan(self._sums[at, notation]):
                     del self._sums[at, notation]
@@ -73,6 +74,14 @@ class ColumnSums:
         columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
         self.add_columns(columns, len(self._pending))
         self._pending, self._pending_bytes = [], 0
+
+
+def _column_sum(fields: Sequence[str], lines: str, notation: int) -> float:
+    """Return the `_sum` of `lines`, which are the joined fields."""
+    if notation == 0:
+        with contextlib.suppress(ValueError):  # Most numbers need no translation.
+            return sum(map(float, filter(None, fields)))
+    return _sum(lines, notation)
 
 
 def _sum(lines: str, notation: int) -> float:

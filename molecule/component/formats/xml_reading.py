@@ -20,10 +20,14 @@ from molecule.component.formats.records import (
     ReadOptions,
     ReadResult,
     Record,
+    RecordBlock,
     UnreadableInput,
 )
+from molecule.component.formats.streaming.flat_xml import FlatRecords
 from molecule.component.formats.xml_layout import XmlLayout
 from molecule.component.formats.xml_names import TEXT, XmlNames, import_etree
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.rows import Rows
 
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
@@ -34,12 +38,19 @@ and an endless tag or comment would exhaust memory.
 _DEPTH_MAX: Final = 100
 """Keeps records within the nesting limit of documents, where each list also adds a level."""
 _WARNINGS_MAX: Final = 1_000
+_NAMES_CACHED_MAX: Final = 10_000
+_LEARNED_RECORDS: Final = 1_000
+"""After these first records, only one per feed adds to the shape of flat records."""
 _PATHS_MAX: Final = 200
 _PATHS_SHOWN: Final = 5
 _SIMILARITY_MIN: Final = 0.8
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(\s*)(<\?xml\s[^>]*>)")
 _WIDE_ENCODING: Final = re.compile(
     rb"encoding\s*=\s*.(?:utf-?(?:16|32)|ucs|unicode)", re.IGNORECASE
+)
+_UTF8_START: Final = re.compile(
+    rb"<\?xml\s+version=.1\.0.\s*(?:encoding=.(?i:utf-8)['\"]|standalone|\?>)"
+    rb"|(?:\xef\xbb\xbf)?\s*<[A-Za-z!]"
 )
 _PADDING: Final = b"\0\x1a"
 _EXPLANATIONS: Final = {
@@ -95,14 +106,11 @@ def xml_records(
         remove_pis=True,
     )
     reader = _RecordReader(parser, options, layout)
+    is_utf8 = not is_declared or _UTF8_START.match(first)
+    has_blocks = options.in_blocks and is_utf8 and FlatRecords.supports(layout)
+    flat = FlatRecords(layout) if has_blocks else None
     for piece in chain((first,), pieces):
-        try:
-            parser.feed(piece)
-        except etree.XMLSyntaxError as error:
-            # Yield the records before the error first, so the result does not depend on chunking.
-            yield from reader.records(0)
-            raise UnreadableInput(f"invalid XML: {reader.first_error() or error}") from None
-        yield from reader.records(len(piece))
+        yield from reader.feed_in_blocks(piece, flat) if flat else reader.feed(piece, len(piece))
     try:
         parser.close()
     except etree.XMLSyntaxError as error:
@@ -161,8 +169,11 @@ class _RecordReader:
         self._parser = parser
         self._bytes_max = options.record_bytes_max
         self._layout = layout
+        self._converter = _ElementConverter(layout, options.record_bytes_max)
         self._path: list[str] = []
+        """The names of the open elements, except those inside a record."""
         self._record: Any = None
+        self._has_doctype = False
         self._number = 0
         self._fed = 0
         self._tagless = 0
@@ -171,22 +182,62 @@ class _RecordReader:
         self._other_paths: Counter[str] = Counter()
         """The paths of the elements before the first record."""
 
+    def feed(self, content: bytes, fed: int) -> Iterator[ReadResult]:
+        """Parse `content`, which counts as `fed` bytes, and yield the records that it completes."""
+        try:
+            self._parser.feed(content)
+        except import_etree().XMLSyntaxError as error:
+            # Yield the records before the error first, so the result does not depend on chunking.
+            yield from self.records(0)
+            raise UnreadableInput(f"invalid XML: {self.first_error() or error}") from None
+        yield from self.records(fed)
+
+    def feed_in_blocks(self, piece: bytes, flat: FlatRecords) -> Iterator[ReadResult]:
+        """Like `feed`, but bypass the parser for flat records that follow the first record end."""
+        start = piece.find(flat.end_tag) + len(flat.end_tag)
+        end = piece.rfind(flat.end_tag) + len(flat.end_tag)
+        if start == end or end - start > self._bytes_max or self._has_doctype:
+            yield from self.feed(piece, len(piece))
+            return
+        yield from self.feed(piece[: start - 1], len(piece))
+        # If this one byte completes a record, the end tag is not in a comment or the like.
+        ended = list(self.feed(b">", 0))
+        yield from ended
+        if ended and self._path and not self._has_doctype:
+            _learn(flat, ended[0])
+            if values := flat.parse(piece[start:end]):
+                rows = Rows(len(values), whole=Column(values))
+                yield RecordBlock(self._number, ended[0].line, rows, end - start)
+                self._number += len(values)
+                line_ends = b"\n" * piece.count(b"\n", start, end)
+                yield from self.feed(line_ends + piece[end:], 0)
+                return
+        for record in self.feed(piece[start:], 0):
+            if self._number <= _LEARNED_RECORDS:
+                _learn(flat, record)
+            yield record
+
     def records(self, fed: int) -> Iterator[ReadResult]:
         """Yield the records that were completed by the last `fed` bytes."""
         self._fed += fed
         self._tagless += fed
         self._check_warnings()
+        record, is_long, element = self._record, self._is_long(), None
         for event, element in self._parser.read_events():
-            self._tagless = 0
-            if event == "start":
+            if record is not None and element is not record:
+                if is_long and event == "end":
+                    _free_element(element)
+            elif event == "start":
                 self._on_start(element)
-                continue
-            if element is self._record:
-                yield self._finish_record(element)
-                self._record = None
-            self._path.pop()
-            if self._record is None or self._is_long():
+                record, is_long = self._record, False
+            else:
+                if record is not None:
+                    yield self._finish_record(element)
+                    record = self._record = None
+                self._path.pop()
                 _free_element(element)
+        if element is not None:
+            self._tagless = 0
         if self._tagless > _TAGLESS_BYTES_MAX:
             raise UnreadableInput(f"more than {_TAGLESS_BYTES_MAX} bytes without an XML tag")
 
@@ -230,6 +281,7 @@ class _RecordReader:
         self._path.append(self._layout.names.field_name(element.tag))
         if len(self._path) == 1:
             subset = element.getroottree().docinfo.internalDTD
+            self._has_doctype = subset is not None
             if subset is not None and next(iter(subset.iterentities()), None) is not None:
                 raise UnreadableInput("the file declares XML entities, which are not supported")
             if len(path) > 1 and self._path[0] != path[0]:
@@ -248,7 +300,8 @@ class _RecordReader:
     def _finish_record(self, element: Any) -> ReadResult:
         number, line = self._number, element.sourceline
         self._number += 1
-        converter = _ElementConverter(self._layout, self._bytes_max)
+        converter = self._converter
+        converter.bytes_left = self._bytes_max
         try:
             if self._is_long():
                 raise _InvalidElement(line, converter.too_long)
@@ -273,11 +326,13 @@ class _RecordReader:
 
 
 class _ElementConverter:
-    """Converts one record element to a map while enforcing the record size limit."""
+    """Converts record elements to maps while enforcing the record size limit."""
 
     def __init__(self, layout: XmlLayout, bytes_max: int) -> None:
         self._names = layout.names
         self._lists = layout.lists
+        self._plain_names: dict[str, str] = {}
+        """The field names of the tags seen so far that are not in `layout.lists`."""
         self.bytes_left = bytes_max
         self.too_long = f"the record is longer than the limit of {bytes_max} bytes"
 
@@ -287,13 +342,15 @@ class _ElementConverter:
         if depth > _DEPTH_MAX:
             raise _InvalidElement(line, f"elements are nested more than {_DEPTH_MAX} levels deep")
         fields: dict[str, Any] = {}
-        for tag, text in element.attrib.items():
+        for tag, text in element.items():
             name = f"_{self._names.field_name(tag)}"
             if name in fields:
                 raise _InvalidElement(line, _ambiguous_name_message(name))
             self._count(line, name, text)
             fields[name] = text
         text = element.text or ""
+        if len(element) and depth < _DEPTH_MAX and (leaves := self._leaves(element, text)):
+            return fields | leaves if fields else leaves
         tags: dict[str, str] = {}
         for child in element:
             name = self._names.field_name(child.tag)
@@ -301,10 +358,11 @@ class _ElementConverter:
             name = f":{name}" if name.startswith("_") else name
             if tags.setdefault(name, child.tag) != child.tag:
                 raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
+            is_list = is_list or name in self._lists
+            if not is_list and len(self._plain_names) < _NAMES_CACHED_MAX:
+                self._plain_names[child.tag] = name
             self._count(line, name)
-            _add_child(
-                fields, name, self.convert(child, depth + 1), is_list=is_list or name in self._lists
-            )
+            _add_child(fields, name, self.convert(child, depth + 1), is_list=is_list)
             text += child.tail or ""
         if tags and text.strip():
             reason = (
@@ -317,10 +375,36 @@ class _ElementConverter:
             fields[TEXT] = text
         return fields
 
+    def _leaves(self, element: Any, between: str) -> dict[str, Any] | None:
+        """Convert the children quickly if they are valid, distinct and hold only text."""
+        names, size = self._plain_names, 0
+        fields: dict[str, Any] = {}
+        for child in element:
+            name = names.get(child.tag)
+            if name is None or len(child) or child.keys():
+                return None
+            if text := child.text:
+                fields[name] = {TEXT: text}
+                size += len(text)
+            else:
+                fields[name] = {}
+            if tail := child.tail:
+                between += tail
+        size += sum(map(len, fields))
+        if len(fields) != len(element) or between.strip() or size > self.bytes_left:
+            return None
+        self.bytes_left -= size
+        return fields
+
     def _count(self, line: int, *texts: str) -> None:
         self.bytes_left -= sum(map(len, texts))
         if self.bytes_left < 0:
             raise _InvalidElement(line, self.too_long)
+
+
+def _learn(flat: FlatRecords, record: ReadResult) -> None:
+    if isinstance(record, Record):
+        flat.learn(record.value)
 
 
 def _bare_name(path: str) -> str:

@@ -292,11 +292,14 @@ def _valid(record: ReadResult, name: str) -> Record:
 
 def _build_list(records: Iterable[ReadResult], name: str, builder: ListBuilder) -> tuple[Any, ...]:
     for record in records:
-        if isinstance(record, RecordBlock):
-            builder.add_columns(record.value.columns or {}, len(record.value), record.size_bytes)
-        else:
+        if not isinstance(record, RecordBlock):
             valid = _valid(record, name)
             builder.add(valid.value, valid.size_bytes)
+        elif (rows := record.value).columns:
+            builder.add_columns(rows.columns, len(rows), rows.size_bytes)
+        else:
+            for value in rows.values():
+                builder.add(value, record.size_bytes // rows.count)
     return builder.finish()
 
 

@@ -50,7 +50,7 @@ _CHUNK_BYTES: Final = 256 * 1024
     ),
 )
 class ObjectGet(BaseRead):
-    """Downloads an object or a range of it before parsing, so slow parsing does not stall the store."""
+    """Downloads an object or a range before parsing, so slow parsing does not stall the store."""
 
     async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
         """Return all records of the object; never return a partial result."""

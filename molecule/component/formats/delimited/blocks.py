@@ -19,7 +19,7 @@ from molecule.component.formats.text_input import NumberedLine
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.rows import Rows
 
-_LINES_MAX: Final = 1_024
+_LINES_MAX: Final = 512
 _LINES_MIN: Final = 8
 _PAUSE_LINES_MAX: Final = 256
 
@@ -123,21 +123,28 @@ class BlockReader:
         """Return the fields by column, or no columns unless each line is one row."""
         dialect, width = self._table.dialect, len(self._table.names)
         if "\r" in text:
-            is_crlf = text.count("\r") == text.count("\r\n")
-            if not is_crlf:
+            if text.count("\r") != text.count("\r\n"):
                 return []
             text = text.replace("\r", "")
-        text = text.removesuffix("\n")
-        if dialect.quote and dialect.quote in text:
-            rows = list(csv_reader(text.split("\n"), dialect))
-            return list(map(list, zip(*rows, strict=True))) if len(rows) == count else []
-        # Each line break becomes a field, whose position proves the width of the row before it.
-        mark = dialect.delimiter
-        cells = text.replace("\n", f"{mark}\n{mark}").split(mark)
-        breaks = cells[width :: width + 1]
-        if len(cells) != count * (width + 1) - 1 or breaks.count("\n") != count - 1:
+        lines, mark = text.removesuffix("\n").split("\n"), dialect.delimiter
+        has_quotes = dialect.quote and dialect.quote in text
+        quoted = (
+            [at for at, line in enumerate(lines) if dialect.quote in line] if has_quotes else []
+        )
+        rows = list(csv_reader(map(lines.__getitem__, quoted), dialect)) if quoted else []
+        if len(rows) != len(quoted) or any(map(width.__ne__, map(len, rows))):
             return []
-        return [cells[at :: width + 1] for at in range(width)]
+        if len(rows) == count:
+            return list(map(list, zip(*rows, strict=True)))
+        for at in quoted:
+            lines[at] = mark * (width - 1)
+        # Each line break becomes a field, whose position proves the width of the row before it.
+        cells, stride = f"{mark}\n{mark}".join(lines).split(mark), width + 1
+        if len(cells) != count * stride - 1 or cells[width::stride].count("\n") != count - 1:
+            return []
+        for at, row in zip(quoted, rows, strict=True):
+            cells[at * stride : at * stride + width] = row
+        return [cells[at::stride] for at in range(width)]
 
     def _has_blank_row(self, fields: list[list[str]], lines: list[bytes]) -> bool:
         if all(map(str.strip, fields[0], repeat(" \t\x1a"))):

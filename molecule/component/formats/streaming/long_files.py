@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS
 from molecule.component.formats.reading import MEMORY_LIMIT, RECORD_BYTES, read
 from molecule.component.formats.records import (
     BadRecord,
@@ -12,6 +13,8 @@ from molecule.component.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.rows import Rows
 
 _EXPANSION_MAX: Final = 500
 """Real files stay far below this ratio, and an uncompressed file cannot reach it."""
@@ -31,7 +34,7 @@ def read_long(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRes
             input_bytes += len(chunk)
             yield chunk
 
-    for record in read(counted(), replace(options, in_blocks=True)):
+    for record in _joined(read(counted(), replace(options, in_blocks=True))):
         if not isinstance(record, BadRecord):
             count = len(record.value) if isinstance(record, RecordBlock) else 1
             output_bytes += record.size_bytes + count * RECORD_BYTES
@@ -42,3 +45,63 @@ def read_long(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRes
                 "genuine, store it without compression"
             )
         yield record
+
+
+def _joined(records: Iterable[ReadResult]) -> Iterator[ReadResult]:
+    """Join consecutive blocks, up to the size of a batch."""
+    run: _BlockRun | None = None
+    try:
+        for record in records:
+            if run is not None and not (isinstance(record, RecordBlock) and run.takes(record)):
+                yield run.block()
+                run = None
+            if isinstance(record, RecordBlock) and record.value.columns:
+                run = run or _BlockRun(record)
+                run.add(record)
+            else:
+                yield record
+    except UnreadableInput:
+        if run is not None:
+            yield run.block()
+        raise
+    if run is not None:
+        yield run.block()
+
+
+class _BlockRun:
+    """Consecutive blocks as JSON. Values are encoded while they are in the processor's cache."""
+
+    def __init__(self, first: RecordBlock) -> None:
+        self._first = first
+        self._columns = first.value.columns or {}
+        self._parts: dict[str, list[bytes]] = {name: [] for name in self._columns}
+        self._kinds: dict[str, set[Kind]] = {name: set() for name in self._columns}
+        self._count = self._size_bytes = self._row_bytes = 0
+
+    def takes(self, block: RecordBlock) -> bool:
+        """Return whether the block belongs to the same table, and a batch has room for it."""
+        return (
+            block.member == self._first.member
+            and block.value.names == self._first.value.names
+            and self._count + len(block.value) <= BATCH_ROWS
+            and self._row_bytes < BATCH_BYTES
+        )
+
+    def add(self, block: RecordBlock) -> None:
+        """Append a block."""
+        for name, column in (block.value.columns or {}).items():
+            self._parts[name].append(column.json[1:-1])
+            if column.kind is not Kind.TEXT or b'"' in column.json:  # Nulls fit every kind.
+                self._kinds[name].add(column.kind)
+        self._count += len(block.value)
+        self._size_bytes += block.size_bytes
+        self._row_bytes += block.value.size_bytes
+
+    def block(self) -> RecordBlock:
+        """Return all rows as one block."""
+        columns = {}
+        for name, first in self._columns.items():
+            kind, *others = self._kinds[name] or {Kind.TEXT}
+            content = b"[%b]" % b",".join(self._parts[name])
+            columns[name] = Column.from_json(content, Kind.ANY if others else kind, first.declared)
+        return replace(self._first, value=Rows(self._count, columns), size_bytes=self._size_bytes)

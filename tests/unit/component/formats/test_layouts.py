@@ -90,8 +90,8 @@ def test_a_fault_in_the_layout_of_fixed_width_is_told_with_its_place(
 
 def test_a_format_without_settings_refuses_a_layout() -> None:
     assert (
-        layout_error("json", {"columns": [A]})
-        == "layout: format json has no layout settings; remove `layout`"
+        layout_error("text", {"columns": [A]})
+        == "layout: format text has no layout settings; remove `layout`"
     )
     assert (
         layout_error("", {"columns": [A]})
