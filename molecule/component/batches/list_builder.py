@@ -20,16 +20,20 @@ class ListBuilder:
     Its methods compress data, so call them in a thread, and in only one at a time. They raise
     `StepError` once the call has ended.
 
-    `on_progress` receives the number of values so far and `share`.
+    `on_progress` receives the number of values so far and `share`. With `keeps_types`, even a short
+    list stays in batches if its columns have declared types, which documents would lose.
     """
 
     def __init__(
         self,
         store: Callable[[Rows], Batch],
         on_progress: Callable[[int, float], None] = lambda *_: None,
+        *,
+        keeps_types: bool = False,
     ) -> None:
         self._store = store
         self._on_progress = on_progress
+        self._keeps_types = keeps_types
         self._batches: list[Batch] = []
         self._values: list[Any] = []
         self._columns: dict[str, Column] = {}
@@ -83,7 +87,8 @@ class ListBuilder:
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:
         """Return the values for the reply: as they were added if they are few, or else batches."""
-        if not self._batches and not as_batches:
+        is_typed = self._keeps_types and any(one.declared for one in self._columns.values())
+        if not self._batches and not as_batches and not is_typed:
             return tuple(self._pending_rows().values() if self._columns else self._values)
         self._flush()
         return tuple(self._batches)

@@ -1,20 +1,15 @@
 """The `sql.delete` operation."""
 
-from typing import TYPE_CHECKING, Any
-
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.rows import EXACTLY_ONCE, MatchedRow, table_clause
+from molecule.connectors.sql.rows import EXACTLY_ONCE, MatchedRow
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.rows import Rows
-
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection
 
 
 @operation(
@@ -72,7 +67,10 @@ class SqlDelete:
         async with client.write_transaction(call) as connection:
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
-            rows = await self._delete(client, connection, [request.body])
+            key = client.convert_row(
+                await client.columns(connection, self._row.table), request.body
+            )
+            rows = await writing.delete_row(connection, self._row.table, key)
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> None:
@@ -82,17 +80,6 @@ class SqlDelete:
         """Delete the rows of several documents in one transaction."""
         async with writing.batch_transaction(
             client, rows, call, table=self._row.table, exactly_once=self._exactly_once
-        ) as (connection, new):
-            await self._delete(client, connection, new.values())
+        ) as (write, new):
+            await writing.delete_rows(client, write.connection, self._row.table, new)
         return Reply()
-
-    async def _delete(
-        self, client: Sql, connection: "AsyncConnection", keys: list[dict[str, Any]]
-    ) -> int:
-        declared, deleted = await client.columns(connection, self._row.table), 0
-        target = table_clause(self._row.table, self._row.match)
-        for key in keys:
-            columns = client.convert_row(declared, key)
-            where = [target.c[name] == value for name, value in columns.items()]
-            deleted += max((await connection.execute(target.delete().where(*where))).rowcount, 0)
-        return deleted

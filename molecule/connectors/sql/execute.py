@@ -85,7 +85,7 @@ class SqlExecute:
         client.dialect.check_statement(self._statement.source)
         async with writing.batch_transaction(
             client, rows, call, table="", exactly_once=self._exactly_once
-        ) as (connection, new):
+        ) as (write, new):
             for values in new.values():
-                await client.dialect.run_statement(connection, self._statement, values)
+                await client.dialect.run_statement(write.connection, self._statement, values)
         return Reply()

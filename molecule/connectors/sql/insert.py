@@ -8,10 +8,10 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.tables import table_rows
+from molecule.connectors.sql.batches import effect_ledger, target_table, writing
+from molecule.connectors.sql.batches.tables import declared_types, table_rows, without_fields
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_columns, check_identifier, check_table_name
+from molecule.connectors.sql.dialects.base import check_columns, check_identifier
 from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
 from molecule.expression.expression import NOTHING
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
+            **target_table.FIELDS,
         },
         effect=None,
         connection=True,
@@ -75,7 +76,9 @@ class SqlInsert:
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
-        self._table = check_table_name(config.text("table"))
+        self._target = target_table.TargetTable(config)
+        self._table = self._target.name
+        self.uses_declared_types = self._target.may_change
         self._returning = tuple(
             check_identifier(name, "returning") for name in config.texts("returning")
         )
@@ -105,17 +108,18 @@ class SqlInsert:
         """Insert the rows and return the `returning` columns, or else the row count."""
         is_list = isinstance(request.body, list)
         input_rows: list[dict[str, Any]] = request.body if is_list else [request.body]
-        async with client.write_transaction(call) as connection:
+        async with self._target.transaction(client, call, input_rows) as write:
+            connection = write.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return await self._reply_for_repeat(client, connection, call)
             if not self._returning:
                 count = len(input_rows)
-                await writing.insert_rows(
-                    client, connection, self._table, Rows.of_values(input_rows)
-                )
-                return Reply(({"rows": count, "repeated": False},), f"{count} rows")
+                await writing.write_rows(client, write, self._table, input_rows)
+                return Reply(({"rows": count, "repeated": False},), write.detail(f"{count} rows"))
             declared = await client.columns(connection, self._table)
             check_columns(self._returning, declared)
+            if write.ignored:
+                input_rows = without_fields(Rows.of_values(input_rows), write.ignored).values()
             rows = [client.convert_row(declared, row) for row in input_rows]
             filled = await self._insert_returning(client, connection, rows)
             result = filled if is_list else filled[0]
@@ -123,19 +127,23 @@ class SqlInsert:
                 await stored_results.store_result(
                     client.dialect, connection, call.effect_key, result
                 )
-        return Reply((result,), f"{len(rows)} rows")
+        return Reply((result,), write.detail(f"{len(rows)} rows"))
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the rows that a batch of documents writes."""
         return None if self._rows_expression else table_rows(rows, self._values, context)
 
+    def declared_types(self, rows: Rows) -> dict[str, str]:
+        """Return the source's type of each column that is written as it was read."""
+        return {} if self._rows_expression else declared_types(rows, self._values)
+
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Insert the rows of several documents in one transaction."""
         async with writing.batch_transaction(
-            client, rows, call, table=self._table, exactly_once=self._exactly_once
-        ) as (connection, new):
-            await writing.insert_rows(client, connection, self._table, new)
-        return Reply()
+            client, rows, call, table=self._target, exactly_once=self._exactly_once
+        ) as (write, new):
+            await writing.write_rows(client, write, self._table, new)
+        return Reply(detail=write.detail())
 
     async def _reply_for_repeat(
         self, client: Sql, connection: "AsyncConnection", call: CallContext

@@ -1,21 +1,17 @@
 """The `sql.upsert` operation, which updates existing rows and inserts missing ones."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql.batches import effect_ledger, writing
+from molecule.connectors.sql.batches import effect_ledger, tables, target_table, writing
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_columns
 from molecule.connectors.sql.rows import MatchedRow
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.rows import Rows
-
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection
 
 
 @operation(
@@ -36,6 +32,7 @@ if TYPE_CHECKING:
                 "the same transaction as the write, so that a retry cannot overwrite "
                 "later changes."
             ),
+            **target_table.FIELDS,
         },
         effect=None,
         connection=True,
@@ -69,6 +66,11 @@ class SqlUpsert:
 
     def __init__(self, config: Config) -> None:
         self._row = MatchedRow(config)
+        self._target = target_table.TargetTable(config, self._row.match)
+        self.uses_declared_types = self._target.may_change
+        self._is_computed = config.has("values") and config.is_one_expression("values")
+        is_mapped = config.has("values") and not self._is_computed
+        self._values = config.expressions("values") if is_mapped else None
         self._exactly_once = config.boolean("exactly_once")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
@@ -82,33 +84,34 @@ class SqlUpsert:
         """Write all rows in one transaction, unless the effect key was already claimed."""
         is_list = isinstance(request.body, list)
         rows: list[dict[str, Any]] = request.body if is_list else [request.body]
-        async with client.write_transaction(call) as connection:
-            declared = await client.columns(connection, self._row.table)
-            for row in rows:
-                check_columns(row, declared)
+        table, match = self._row.table, self._row.match
+        async with self._target.transaction(client, call, rows) as write:
+            connection = write.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(detail=f"{request.target}: already done")
             if is_list:
-                await self._upsert(client, connection, Rows.of_values(rows))
-                return Reply(detail=f"{len(rows)} rows")
-            table, match = self._row.table, self._row.match
+                await writing.write_rows(client, write, table, rows, match)
+                return Reply(detail=write.detail(f"{len(rows)} rows"))
+            declared = await client.columns(connection, table)
+            row = {name: value for name, value in rows[0].items() if name not in write.ignored}
             (lock,) = writing.lock_names(table, match, Rows.of_values(rows))
             await client.dialect.lock_row(connection, lock)
-            converted = client.convert_row(declared, rows[0])
+            converted = client.convert_row(declared, row)
             changed = await writing.upsert_row(connection, table, match, converted)
-        return Reply(detail=f"{request.target}: {changed or 'inserted'}")
+        return Reply(detail=write.detail(f"{request.target}: {changed or 'inserted'}"))
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the rows that a batch of documents writes."""
         return self._row.of_batch(rows, context)
 
+    def declared_types(self, rows: Rows) -> dict[str, str]:
+        """Return the source's type of each column that is written as it was read."""
+        return {} if self._is_computed else tables.declared_types(rows, self._values)
+
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Write the rows of several documents in one transaction."""
         async with writing.batch_transaction(
-            client, rows, call, table=self._row.table, exactly_once=self._exactly_once
-        ) as (connection, new):
-            await self._upsert(client, connection, new)
-        return Reply()
-
-    async def _upsert(self, client: Sql, connection: "AsyncConnection", rows: Rows) -> None:
-        await writing.upsert_rows(client, connection, self._row.table, self._row.match, rows)
+            client, rows, call, table=self._target, exactly_once=self._exactly_once
+        ) as (write, new):
+            await writing.write_rows(client, write, self._row.table, new, self._row.match)
+        return Reply(detail=write.detail())

@@ -3,10 +3,12 @@
 import asyncio
 import time
 from collections.abc import Callable, Sequence
+from itertools import dropwhile
 from typing import Final
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.batches.time_limits import RollingTimeouts
+from molecule.definition.process.model import ProcessDefinition
 from molecule.model.document import Batch
 from molecule.model.encoding.columns import Kind
 from molecule.model.encoding.rows import Rows
@@ -26,6 +28,7 @@ class ListReading:
         report: Callable[[int, float], None],
         *,
         is_rolling: bool,
+        keeps_types: bool = False,
     ) -> None:
         """Create the builder. `report` is called on the event loop, every few seconds."""
         loop, reported_s = asyncio.get_running_loop(), time.monotonic()
@@ -47,7 +50,13 @@ class ListReading:
                 reported_s = time.monotonic()
                 loop.call_soon_threadsafe(report, count, share)
 
-        self.builder = ListBuilder(keep, on_progress)
+        self.builder = ListBuilder(keep, on_progress, keeps_types=keeps_types)
+
+
+def needs_types(process: ProcessDefinition, reader_path: str) -> bool:
+    """Return whether a step after the reader creates or extends a table."""
+    later = dropwhile(lambda step: step.path != reader_path, process.all_steps())
+    return any(getattr(step.component, "uses_declared_types", False) for step in later)
 
 
 def _quotes(redactor: Redactor, rows: Rows) -> dict[str, str]:

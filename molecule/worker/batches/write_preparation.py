@@ -33,7 +33,12 @@ def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWri
         prepared = step.component.prepare_rows(rows, context_for(write.context, rows.properties))
         if prepared is not None:
             return PreparedWrite(prepared, _generated_keys(write, rows), is_complete=True)
-    return _prepare_each(step, write, rows.documents())
+    each = _prepare_each(step, write, rows.documents())
+    if getattr(step.component, "uses_declared_types", False):
+        declared = step.component.declared_types(rows)
+        for name, column in (each.rows.columns or {}).items():
+            column.declared = declared.get(name, "")
+    return each
 
 
 def _generated_keys(write: BatchWrite, rows: Rows) -> RowKeys:

@@ -8,11 +8,13 @@ Invariant: a document is written only if neither kind of key covers it, however 
 divided into transactions by another attempt, a retry or a redrive.
 """
 
+import asyncio
 import hashlib
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.batches.contract import RowKeys
@@ -20,12 +22,13 @@ from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
 from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.postgresql import HAS_SNAPSHOT, Postgresql
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _BLOCK: Final = 1_024
+_BITS: Final = [1 << place for place in range(_BLOCK)]
 _GROUP_MIN: Final = 16
 """Fewer documents of a block get their own keys, which keeps the group keys of a step few."""
 _KEYS_PER_QUERY: Final = 1_000
@@ -79,6 +82,12 @@ async def _lock(
     client: Sql, connection: "AsyncConnection", keys: RowKeys, call: CallContext
 ) -> None:
     """Exclude other attempts of the step until the commit, and make sure that the table exists."""
+    if keys.scope and call.may_repeat and connection.info.get(HAS_SNAPSHOT):
+        # Wait for an earlier attempt, and take a new snapshot that includes its commit.
+        await client.dialect.lock_row(connection, f"effects {keys.scope}")
+        await connection.rollback()
+        remaining_s = call.deadline - asyncio.get_running_loop().time()
+        await client.dialect.begin_writing(connection, min(call.timeout_s, remaining_s))
     if not await client.dialect.read_columns(connection, EFFECTS_TABLE):
         await client.dialect.claim_effect_key(connection, _CREATION_KEY)
     if keys.scope:
@@ -102,7 +111,7 @@ def _families(keys: RowKeys) -> list[_Siblings]:
 
 
 def _step_start(keys: RowKeys) -> str:
-    # Only letters and digits follow the execution id, so every collation sorts these keys alike.
+    # Only letters and digits follow the execution id, so every collation keeps these keys together.
     return f"{keys.scope.partition('/')[0]}/0{_digest(keys.scope)}"
 
 
@@ -124,13 +133,14 @@ async def _covered(
     """Return the indexes of the rows that a group key covers."""
     if not families:
         return set()
-    low = high = _step_start(keys)
+    # The bounds differ from the keys in a digit, because collations disagree about letters.
+    low, high = (_block_start(_step_start(keys) + digit * 20, 0) for digit in "09")
     if len(families) == 1:
         low = _block_start(families[0].start, min(families[0].numbers) // _BLOCK)
-        high = _block_start(families[0].start, max(families[0].numbers) // _BLOCK)
+        high = _block_start(families[0].start, max(families[0].numbers) // _BLOCK + 1)
     table = _table()
     key = table.c.effect_key
-    query = table.select().where(key > _bound(client, low), key < _bound(client, f"{high}z"))
+    query = table.select().where(key > _bound(client, low), key < _bound(client, high))
     bitmaps: dict[str, int] = defaultdict(int)
     for stored in map(_text, (await connection.execute(query)).scalars()):
         start, _, bitmap = stored.rpartition("x")
@@ -149,14 +159,19 @@ def _group_keys(families: Iterable[_Siblings], done: set[int]) -> tuple[list[str
     keys: list[str] = []
     grouped: set[int] = set()
     for family in families:
-        blocks: dict[int, dict[int, int]] = defaultdict(dict)
-        for index, number in zip(family.indexes, family.numbers, strict=True):
-            if index not in done:
-                blocks[number // _BLOCK][index] = 1 << number % _BLOCK
-        for block, bits in blocks.items():
-            if len(bits) >= _GROUP_MIN:
-                keys.append(f"{_block_start(family.start, block)}x{sum(set(bits.values())):x}")
-                grouped.update(bits)
+        blocks: dict[int, list[int]] = defaultdict(list)
+        numbers, indexes = family.numbers, family.indexes
+        if done:
+            numbers = [one for at, one in zip(indexes, numbers, strict=True) if at not in done]
+            indexes = [at for at in indexes if at not in done]
+        block_of = [number // _BLOCK for number in numbers]
+        for block, places in groupby(range(len(numbers)), block_of.__getitem__):
+            blocks[block].extend(places)
+        for block, members in blocks.items():
+            if len(members) >= _GROUP_MIN:
+                bits = map(_BITS.__getitem__, {numbers[at] % _BLOCK for at in members})
+                keys.append(f"{_block_start(family.start, block)}x{sum(bits):x}")
+                grouped.update(map(indexes.__getitem__, members))
     return keys, grouped
 
 

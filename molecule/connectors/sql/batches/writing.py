@@ -1,17 +1,26 @@
 """Write many rows in one transaction, for `sql.insert`, `sql.upsert` and the other writes."""
 
 import zlib
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.contract import blame_row, refuse_batches
+from molecule.component.batches.contract import BATCH_ROWS, blame_row, refuse_batches
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches import effect_ledger, postgresql_writes, tables
+from molecule.connectors.sql.batches import (
+    effect_ledger,
+    mysql_writes,
+    postgresql_writes,
+    sqlite_writes,
+    tables,
+)
+from molecule.connectors.sql.batches.target_table import Content, TableWrite, TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ColumnType, check_columns, split_table_name
 from molecule.connectors.sql.dialects.mysql import Mysql
 from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.sqlite import Sqlite
 from molecule.connectors.sql.rows import table_clause
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
@@ -27,25 +36,28 @@ _VALUES_MAX: Final = 1_000
 """The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
 building the statement blocks the event loop.
 """
+_DELETED_KEYS_MAX: Final = 200
+"""The keys per DELETE statement. SQLite limits the depth of a condition."""
 
 
 @asynccontextmanager
 async def batch_transaction(
-    client: Sql, rows: Rows, call: CallContext, *, table: str, exactly_once: bool
-) -> AsyncIterator[tuple["AsyncConnection", Rows]]:
+    client: Sql, rows: Rows, call: CallContext, *, table: TargetTable | str, exactly_once: bool
+) -> AsyncIterator[tuple[TableWrite, Rows]]:
     """Start the transaction of a batch, and provide the rows that have not been written before.
 
     `table` is empty if it is not known. An error gets the index of the row that it names, if any.
     """
     suspect: int | None = None
     try:
-        async with client.write_transaction(call) as connection:
-            dialect = client.dialect
-            if isinstance(dialect, Mysql) and not await dialect.can_roll_back(connection, table):
+        async with _transaction(client, call, table, rows) as write:
+            dialect, connection = client.dialect, write.connection
+            name = table if isinstance(table, str) else table.name
+            if isinstance(dialect, Mysql) and not await dialect.can_roll_back(connection, name):
                 raise refuse_batches("the table may have no transactions")
             new = await effect_ledger.claim_rows(client, connection, call) if exactly_once else None
             try:
-                yield connection, rows if new is None else rows.where(new)
+                yield write, rows if new is None else rows.where(new)
             except StepError as error:
                 if new is not None and not all(new):
                     blame_row(error, None)
@@ -59,22 +71,84 @@ async def batch_transaction(
         raise
 
 
-async def insert_rows(client: Sql, connection: "AsyncConnection", table: str, rows: Rows) -> None:
-    """Insert valid rows in order."""
-    await _write(client, connection, table, (), rows)
+@asynccontextmanager
+async def _transaction(
+    client: Sql, call: CallContext, table: TargetTable | str, rows: Rows
+) -> AsyncIterator[TableWrite]:
+    if isinstance(table, str):
+        async with client.write_transaction(call) as connection:
+            yield TableWrite(connection)
+    else:
+        async with table.transaction(client, call, rows) as write:
+            yield write
 
 
-async def upsert_rows(
-    client: Sql, connection: "AsyncConnection", table: str, match: Sequence[str], rows: Rows
+async def write_rows(
+    client: Sql, write: TableWrite, table: str, content: Content, match: Sequence[str] = ()
 ) -> None:
-    """Upsert valid rows in order, under locks, so concurrent writers never insert duplicates."""
-    names = lock_names(table, match, rows)
+    """Upsert valid rows in order, or insert them if `match` is empty.
+
+    An upsert holds locks, so concurrent writers never insert duplicates.
+    """
+    connection = write.connection
+    declared = await client.columns(connection, table)
+    if not content:
+        return
+    if match:
+        sample = content if isinstance(content, Rows) else Rows.of_values(content[:_LOCK_SLOTS])
+        await _lock_rows(client, connection, lock_names(table, match, sample))
+    for offset in (0,) if isinstance(content, Rows) else range(0, len(content), BATCH_ROWS):
+        some = content if isinstance(content, Rows) else content[offset : offset + BATCH_ROWS]
+        parts = await tables.computed(len(some), partial(_parts, some, match, write.ignored))
+        for start, part in parts:
+            try:
+                check_columns(part.names or (), declared)
+                await _write_part(client, connection, table, match, part, declared=declared)
+            except StepError as error:
+                row = error.facts.get("row", 0)
+                blame_row(error, offset + start + (row if isinstance(row, int) else 0))
+                raise
+
+
+async def delete_rows(client: Sql, connection: "AsyncConnection", table: str, keys: Rows) -> None:
+    """Delete the rows that equal one of `keys` in all of its columns."""
+    declared, names = await client.columns(connection, table), keys.names or ()
+    check_columns(names, declared)
+    if not keys:
+        return
+    if isinstance(client.dialect, Postgresql):
+        await postgresql_writes.delete(connection, table, keys, declared)
+    elif isinstance(client.dialect, Mysql | Sqlite):
+        mark = "%s" if isinstance(client.dialect, Mysql) else "?"
+        same = " AND ".join(f"{tables.quoted(connection, name)} = {mark}" for name in names)
+        converted = await tables.converted_rows(client.dialect, keys, declared, lambda *_: False)
+        for start in range(0, len(converted), _DELETED_KEYS_MAX):
+            some = converted[start : start + _DELETED_KEYS_MAX]
+            await connection.exec_driver_sql(
+                f"DELETE FROM {tables.quoted(connection, table)} "  # noqa: S608 - identifiers
+                f"WHERE {' OR '.join([same] * len(some))}",
+                tuple(value for key in some for value in key),
+            )
+    else:
+        for key in keys.values():
+            await delete_row(connection, table, client.convert_row(declared, key))
+
+
+async def delete_row(connection: "AsyncConnection", table: str, key: Mapping[str, Any]) -> int:
+    """Delete the rows that have the converted values of `key`, and return their number."""
+    target = table_clause(table, key)
+    where = [target.c[name] == value for name, value in key.items()]
+    return max((await connection.execute(target.delete().where(*where))).rowcount, 0)
+
+
+async def _lock_rows(client: Sql, connection: "AsyncConnection", names: Sequence[str]) -> None:
     if isinstance(client.dialect, Postgresql):
         await postgresql_writes.lock_rows(connection, names)
+    elif isinstance(client.dialect, Mysql):
+        await client.dialect.lock_rows(connection, names)
     else:
         for name in names:
             await client.dialect.lock_row(connection, name)
-    await _write(client, connection, table, match, rows)
 
 
 def lock_names(table: str, match: Sequence[str], rows: Rows) -> list[str]:
@@ -88,19 +162,16 @@ def lock_names(table: str, match: Sequence[str], rows: Rows) -> list[str]:
     return sorted(f"upsert {name} {slot}" for slot in slots)
 
 
-async def _write(
-    client: Sql, connection: "AsyncConnection", table: str, match: Sequence[str], rows: Rows
-) -> None:
-    declared = await client.columns(connection, table)
-    for offset, alike in tables.with_same_columns(rows) if rows else ():
-        for start, part in tables.with_distinct_keys(alike, match):
-            try:
-                check_columns(part.names or (), declared)
-                await _write_part(client, connection, table, match, part, declared=declared)
-            except StepError as error:
-                row = error.facts.get("row", 0)
-                blame_row(error, offset + start + (row if isinstance(row, int) else 0))
-                raise
+def _parts(
+    content: Content, match: Sequence[str], ignored: Collection[str]
+) -> list[tuple[int, Rows]]:
+    """Return the parts that one statement can write, each with the index of its first row."""
+    rows = content if isinstance(content, Rows) else Rows.of_values(content)
+    return [
+        (offset + start, part)
+        for offset, alike in tables.with_same_columns(tables.without_fields(rows, ignored))
+        for start, part in tables.with_distinct_keys(alike, match)
+    ]
 
 
 async def _write_part(
@@ -115,7 +186,17 @@ async def _write_part(
     if isinstance(client.dialect, Postgresql):
         await postgresql_writes.write(connection, table, match, rows, declared)
         return
-    converted = [client.convert_row(declared, row) for row in rows.values()]
+    dialect = client.dialect
+    if isinstance(dialect, Sqlite):
+        await sqlite_writes.write(dialect, connection, table, match, rows, declared=declared)
+        return
+    if isinstance(dialect, Mysql) and await mysql_writes.write(
+        dialect, connection, table, match, rows, declared=declared
+    ):
+        return
+    converted = await tables.computed(
+        len(rows), lambda: [client.convert_row(declared, row) for row in rows.values()]
+    )
     if match:
         for row in converted:
             await upsert_row(connection, table, match, row)

@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from urllib.parse import unquote, urlsplit
 
@@ -236,6 +237,7 @@ def split_table_name(name: str) -> tuple[str | None, str]:
     return schema or None, table
 
 
+@lru_cache(maxsize=4_096)
 def is_identifier(name: str) -> bool:
     """Return whether `name` is a valid table or column name."""
     return _IDENTIFIER.fullmatch(name) is not None
@@ -243,7 +245,7 @@ def is_identifier(name: str) -> bool:
 
 def check_storable(name: str, value: Any) -> Any:
     """Return `value` if it can be bound as a parameter; else raise a data error."""
-    if not _IDENTIFIER.fullmatch(name):
+    if not is_identifier(name):
         raise data_error(f"{name!r} is not a valid column name", field=name)
     if isinstance(value, dict | list):
         kind = "a list" if isinstance(value, list) else "an object"

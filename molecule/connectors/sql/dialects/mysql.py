@@ -5,10 +5,11 @@ commit on every CREATE. So this dialect converts values to the column's type, us
 creates its bookkeeping tables before it writes anything.
 """
 
+import asyncio
 import hashlib
 import re
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
@@ -55,6 +56,7 @@ _CLAIM: Final = f"""
     SELECT :key FROM dual WHERE NOT EXISTS (SELECT 1 FROM {ANSWERS_TABLE} WHERE false)
 """  # noqa: S608 - constants
 """Names both tables, so that it fails before any write if either was dropped."""
+_DEFINITION_POLL_S: Final = 0.05
 _LOCKS: Final = "molecule_locks"
 _RELEASE: Final = "DO RELEASE_ALL_LOCKS()"
 
@@ -196,21 +198,26 @@ class Mysql:
                     f"CREATE TABLE IF NOT EXISTS {name} "
                     f"(effect_key {self.key_type} PRIMARY KEY, {extra_column}) ENGINE = InnoDB"
                 )
-        await connection.exec_driver_sql(_RELEASE)
+        # The transaction may hold other locks, which it must keep.
+        await connection.exec_driver_sql(f"DO RELEASE_LOCK('{self._lock_name(EFFECTS_TABLE)}')")
         self._has_tables = True
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the declared type of each column, in lower case."""
         from sqlalchemy import exc
 
-        try:
-            rows = await connection.exec_driver_sql(
-                f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}"
-            )
-        except exc.DBAPIError as failure:
-            if mysql_errors.error_number(failure) != mysql_errors.NO_TABLE:
-                raise
-            return {}
+        while True:
+            try:
+                rows = await connection.exec_driver_sql(
+                    f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}"
+                )
+                break
+            except exc.DBAPIError as failure:
+                if mysql_errors.error_number(failure) == mysql_errors.NO_TABLE:
+                    return {}
+                if mysql_errors.error_number(failure) != mysql_errors.BEING_DEFINED:
+                    raise
+            await asyncio.sleep(_DEFINITION_POLL_S)  # The call's timeout ends the wait.
         return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
 
     async def can_roll_back(self, connection: "AsyncConnection", table: str) -> bool:
@@ -227,17 +234,23 @@ class Mysql:
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Take a named lock for the row, which need not exist. See `_release_locks`."""
-        from sqlalchemy import text
+        await self.lock_rows(connection, [row])
 
-        # Lock names are shared by all databases of the server and have at most 64 characters.
-        name = hashlib.sha256(f"{self._server.address.database}\0{row}".encode()).hexdigest()
+    async def lock_rows(self, connection: "AsyncConnection", rows: Sequence[str]) -> None:
+        """Take the named locks of several rows, in the given order."""
         connection.info[_LOCKS] = True
         wait_s = max(1, round(self._server.lock_ms / 1000))
-        result = await connection.execute(
-            text("SELECT GET_LOCK(:name, :wait_s)"), {"name": name, "wait_s": wait_s}
+        failures = " ".join(
+            f"WHEN GET_LOCK('{self._lock_name(row)}', {wait_s}) IS NOT TRUE THEN {index}"
+            for index, row in enumerate(rows)
         )
-        if result.scalar() != 1:
-            raise transient_error(f"{row}: locked by another writer", "locked", sent=False)
+        failed = (await connection.exec_driver_sql(f"SELECT CASE {failures} END")).scalar()
+        if failed is not None:
+            raise transient_error(f"{rows[failed]}: locked by another writer", "locked", sent=False)
+
+    def _lock_name(self, row: str) -> str:
+        # Lock names are shared by all databases of the server and have at most 64 characters.
+        return hashlib.sha256(f"{self._server.address.database}\0{row}".encode()).hexdigest()
 
     async def check_no_id_reuse(
         self, connection: "AsyncConnection", table: str, column: str

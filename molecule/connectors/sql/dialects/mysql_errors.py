@@ -13,6 +13,7 @@ DUPLICATE: Final = 1062
 NO_TABLE: Final = 1146
 INCOMPLETE_ROLLBACK: Final = 1196
 NO_SAVEPOINT: Final = 1305
+BEING_DEFINED: Final = 1684
 
 _ROLLED_BACK: Final = frozenset({1213, 1020, 3101})
 """A deadlock, a changed row or a cluster conflict. These roll back even during a commit."""

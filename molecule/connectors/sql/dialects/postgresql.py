@@ -48,9 +48,12 @@ _UNNAMED_STATEMENTS: Final = {
 _LIMITS: Final = """
     SELECT set_config('statement_timeout', :left, true), set_config('lock_timeout', :lock, true),
         set_config('idle_in_transaction_session_timeout', :idle, true),
-        to_regclass(:effects) IS NOT NULL AS has_effects_table
+        to_regclass(:effects) IS NOT NULL AS has_effects_table,
+        current_setting('transaction_isolation') <> 'read committed' AS has_snapshot
 """
 _HAS_EFFECTS_TABLE: Final = "molecule_has_effects_table"
+HAS_SNAPSHOT: Final = "molecule_has_snapshot"
+"""Set in `connection.info` if the transaction cannot see what others commit after its start."""
 _DEFINITE_CLASSES: Final = ("08", "53", "57", "40")
 _DEFINITE_STATES: Final = frozenset({"55P03", "25P03", "0A000"})
 _COMPLETION_UNKNOWN: Final = "40003"
@@ -177,7 +180,7 @@ class Postgresql:
         named = {name: str(milliseconds) for name, milliseconds in limits.items()}
         # Asking here saves a round trip. The answer holds for this transaction only.
         result = await connection.execute(text(_LIMITS), named | {"effects": EFFECTS_TABLE})
-        connection.info[_HAS_EFFECTS_TABLE] = result.one().has_effects_table
+        *_, connection.info[_HAS_EFFECTS_TABLE], connection.info[HAS_SNAPSHOT] = result.one()
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
         """Claim the key by inserting it into the effects table, creating that if necessary."""

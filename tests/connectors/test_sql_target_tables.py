@@ -1,0 +1,119 @@
+"""`create` and `new_columns` of `sql.insert` and `sql.upsert`, against real databases."""
+
+import asyncio
+import json
+
+import pytest
+
+from molecule.connectors.sql.batches.column_types import type_of
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding.exact_number import ExactNumber
+from tests.components.builders import performed
+from tests.connectors.sql_steps import opened, query, refused, step
+from tests.connectors.test_sql_batches import ORIGIN, database, target  # noqa: F401 - fixtures
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+
+@pytest.fixture(name="db")
+def _db(target):  # noqa: F811 - a fixture
+    return target
+
+
+async def detail(client, kind, document, **fields):
+    config = json.dumps({"type": f"sql.{kind}", "connection": "c", "table": "t", **fields})
+    return (await performed(client, config, document, timeout_s=60)).detail
+
+
+@pytest.mark.parametrize("count", [1, 30, 1_200])
+@pytest.mark.parametrize("kind", ["sql.insert", "sql.upsert, match: id"])
+async def test_a_missing_table_is_created_and_each_row_is_written_once(db, kind, count):
+    await db.run("DROP TABLE t")
+    given = [{"id": n, "code": f"00{n}", "big": 2**60 + n, "none": None} for n in range(count)]
+    write = f"type: {kind}, table: t, create: true, exactly_once: true"
+    for _ in range(2):
+        assert (await db.load(write, given, origin=ORIGIN).outcome()).error == ""
+    assert await db.run("SELECT * FROM t ORDER BY id") == [tuple(row.values()) for row in given]
+
+
+async def test_created_columns_hold_every_kind_of_value(db):
+    await db.run("DROP TABLE t")
+    row = {"id": 1, "ok": True, "data": b"\0\xff", "share": 0.1 + 0.2, "huge": 10**30 + 1}
+    async with opened(db.settings) as client:
+        assert "created table t" in await detail(client, "insert", row | {"j": [1]}, create=True)
+        (stored,) = await query(client, "SELECT * FROM t")
+    assert stored.pop("j") in ([1], "[1]")
+    assert stored | {"share": float(stored["share"]), "huge": int(stored["huge"])} == row
+
+
+async def test_match_becomes_a_primary_key_that_tells_similar_strings_apart(db):
+    await db.run("DROP TABLE t")
+    keys = [{"a": text, "b": "x"} for text in ("e", "E", "é", "e ")]
+    async with opened(db.settings) as client:
+        await step(client, "upsert", keys, table="t", match=["a", "b"], create=True)
+        async with refused("(?i)unique|duplicate"):
+            await step(client, "insert", keys[0], table="t")
+    assert await db.run("SELECT count(*) FROM t") == [(4,)]
+
+
+async def test_concurrent_writers_create_and_extend_one_table(db):
+    await db.run("DROP TABLE t")
+
+    async def write(n):
+        async with opened(db.settings) as client:
+            fields = {"create": True, "new_columns": "add", "exactly_once": True}
+            await step(client, "insert", {"id": n, f"c{n % 3}": n}, f"k{n}", table="t", **fields)
+
+    await asyncio.gather(*map(write, range(6)))
+    assert await db.run("SELECT count(*), sum(c0), sum(c1), sum(c2) FROM t") == [(6, 3, 5, 7)]
+
+
+@pytest.mark.parametrize("fields", [{}, {"match": "id"}], ids=["insert", "upsert"])
+@pytest.mark.parametrize("document", [{"id": 1, "x": "a"}, [{"id": 0}, {"id": 1, "x": "a"}]])
+async def test_new_fields_fail_or_are_named_in_the_detail(db, fields, document):
+    kind = "upsert" if fields else "insert"
+    async with opened(db.settings) as client:
+        async with refused("x: the table has no such column"):
+            await detail(client, kind, document, create=True, **fields)
+        ignoring = await detail(client, kind, document, new_columns="ignore", **fields)
+        assert ignoring.endswith("ignored columns: x")
+        assert 1 in await db.ids()
+        adding = await detail(client, kind, document, new_columns="add", **fields)
+        assert adding.endswith("added columns: x")
+    assert await db.run("SELECT id FROM t WHERE x = 'a'") == [(1,)]
+
+
+@pytest.mark.parametrize("mode", ["add", "ignore"])
+async def test_a_field_that_appears_late_in_a_load_is_handled(db, mode):
+    given = [{"id": n} | ({"x": n} if n > 1_100 else {}) for n in range(1_200)]
+    await db.load(f"type: sql.upsert, table: t, match: id, new_columns: {mode}", given).outcome()
+    stored = await db.run("SELECT * FROM t ORDER BY id")
+    assert len(stored) == 1_200
+    assert stored[-1] == (1_199, None, "d", 1_199)[: 4 if mode == "add" else 3]
+
+
+async def test_ignore_drops_neither_a_match_column_nor_a_whole_row(db):
+    async with opened(db.settings) as client:
+        async with refused("x: the table has no such column"):
+            await detail(client, "upsert", {"id": 1, "x": 1}, match="x", new_columns="ignore")
+        async with refused("x: the table has no such column"):
+            await detail(client, "insert", {"x": 1}, new_columns="ignore")
+        await db.run("DROP TABLE t")
+        async with refused("table t does not exist", ErrorClass.PERMANENT):
+            await detail(client, "insert", {"x": 1}, new_columns="add")
+
+
+@pytest.mark.parametrize(
+    ("declared", "values", "expected"),
+    [
+        ("numeric(10,2)", ["1.50"], ("numeric(10,2)",) * 3),
+        ("DECIMAL(38, 9)", [], ("numeric(38,9)", "numeric(38,9)", "TEXT")),
+        ("timestamp(3) with time zone", [], ("timestamptz", "DATETIME(6)", "TEXT")),
+        ("character varying(8)[]", [], ("varchar(8)[]", "JSON", "JSON")),
+        ("integer, other text", ["1"], ("text", "LONGTEXT", "TEXT")),
+        ("", [1, None, 1.5], ("numeric", "DOUBLE", "NUMERIC")),
+        ("", [1, ExactNumber("0.10000000000000000001")], ("numeric", "LONGTEXT", "TEXT")),
+    ],
+)
+async def test_types_come_from_an_allow_list_or_from_the_values(declared, values, expected):
+    assert type_of(declared, values) == expected
