@@ -64,6 +64,7 @@ class TargetTable:
 
     def __init__(self, config: Config, key: Sequence[str] = ()) -> None:
         self.name = check_table_name(config.text("table"))
+        self._lock = f"table {split_table_name(self.name)[1]}"
         self._key = tuple(dict.fromkeys(key))
         self._creates = config.boolean("create")
         self._new_columns = config.text("new_columns")
@@ -77,6 +78,9 @@ class TargetTable:
         is_fixed = not self._creates and self._new_columns == "fail"
         names = [] if is_fixed else await tables.computed(len(content), lambda: _names(content))
         async with client.write_transaction(call) as connection:
+            if self._new_columns == "add" and isinstance(client.dialect, Mysql):
+                # An ALTER TABLE between reading the columns and writing would cause a deadlock.
+                await client.dialect.lock_row(connection, self._lock)
             columns = await client.dialect.read_columns(connection, self.name) if names else {}
             if not names or not (
                 self._to_add(client, names, columns) if columns else self._creates
@@ -121,7 +125,7 @@ class TargetTable:
         types = await tables.computed(len(content), lambda: _types(content, names))
         try:
             async with client.write_transaction(call) as connection:
-                await client.dialect.lock_row(connection, f"table {split_table_name(self.name)[1]}")
+                await client.dialect.lock_row(connection, self._lock)
                 return await self._define(client, connection, types)
         except StepError as error:
             if error.error_class is ErrorClass.TRANSIENT_UNKNOWN:  # No row was sent.
