@@ -87,12 +87,12 @@ class SqlUpsert:
         table, match = self._row.table, self._row.match
         async with self._target.transaction(client, call, rows) as write:
             connection = write.connection
+            declared = await client.columns(connection, table)
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(detail=f"{request.target}: already done")
             if is_list:
                 await writing.write_rows(client, write, table, rows, match)
                 return Reply(detail=write.detail(f"{len(rows)} rows"))
-            declared = await client.columns(connection, table)
             row = {name: value for name, value in rows[0].items() if name not in write.ignored}
             (lock,) = writing.lock_names(table, match, Rows.of_values(rows))
             await client.dialect.lock_row(connection, lock)
