@@ -63,6 +63,8 @@ class LongList:
     spill: Callable[[bytes], Spilled]
     keep: Callable[[bytes], DocumentRef]
     """Stores one part of a `Stored` value in the cluster."""
+    is_cancelled: Callable[[], bool] = lambda: False
+    """Returns whether the attempt has ended. Any thread may call it."""
 
 
 @runtime_checkable

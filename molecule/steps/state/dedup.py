@@ -6,6 +6,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 
 
 @operation(
@@ -86,7 +87,17 @@ class Dedup:
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
         """Claim the key, or report that another execution holds it."""
         call.before_send()
-        claim = await client.claim(**request.body, effect_key=call.effect_key)
+        try:
+            claim = await client.claim(**request.body, effect_key=call.effect_key)
+        except StepError as error:
+            if error.error_code != "claims_max":
+                raise
+            raise StepError(
+                f"{error.message}; to remove duplicates only within one list, use the step "
+                "`distinct`, which claims no keys",
+                error_class=error.error_class,
+                error_code=error.error_code,
+            ) from None
         is_duplicate = claim.answer == "duplicate"
         result = {"duplicate": is_duplicate, "execution": claim.value}
         if is_duplicate and not self._passes_duplicates:

@@ -8,11 +8,13 @@ Workers import this module for `check`; `sql_subprocess.py` runs it as a program
 else. It imports little, because every statement waits for its start-up.
 """
 
+import os
 import resource
 import sys
-from collections.abc import Mapping, Sequence
+import threading
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import IO, TYPE_CHECKING, Any, Final
 
 import orjson
 
@@ -48,6 +50,9 @@ _SEEDS: Final = 2**31
 _FETCH_BATCH_ROWS: Final = 4_096
 _INSERT_BATCH_CELLS: Final = 500_000
 _RESULT_BYTES_MAX: Final = 256 * 1024 * 1024
+_LENGTH_BYTES: Final = 8
+STREAM: Final = "stream"
+"""The command-line argument with which the table `documents` and the result are sent in parts."""
 
 
 class _LimitExceeded(Exception):
@@ -76,19 +81,58 @@ def run_request(request: Mapping[str, Any]) -> dict[str, Any]:
     cells}`. For each column, `columns` holds `[name, type, input type]` and `cells` holds the list
     of values.
     """
+    rows: list[dict[str, Any]] = []
+    size_bytes = 0
+    for response in _responses(request, ()):
+        if "error" in response:
+            return response
+        rows += response["rows"]
+        size_bytes += len(orjson.dumps(response["rows"]))
+        if size_bytes > _RESULT_BYTES_MAX:
+            return {"error": f"the result is larger than {_RESULT_BYTES_MAX} bytes", "limit": True}
+    return {"rows": rows}
+
+
+def _responses(
+    request: Mapping[str, Any], more_cells: Iterable[Sequence[Sequence[Any]]]
+) -> Iterator[dict[str, Any]]:
+    """Yield the result in parts, after adding `more_cells` to the first table."""
     duckdb = _import_duckdb()
     try:
-        with duckdb.connect(":memory:", config=_LOCKED) as connection:
+        with _connect(duckdb, request.get("spill_folder")) as connection:
             _prepare(connection, request["now_ms"], request["seed"])
             for table in request["tables"]:
-                _load_table(connection, table["name"], table["columns"], table["cells"])
-            return {"rows": _run_query(connection, request["statement"], request["rows_max"])}
+                _create_table(connection, table)
+                _insert(connection, table, table["cells"])
+            for cells in more_cells:
+                _insert(connection, request["tables"][0], cells)
+            for rows in _run_query(connection, request["statement"], request["rows_max"]):
+                yield {"rows": rows}
     except (MemoryError, duckdb.OutOfMemoryException):
-        return {"error": "the statement ran out of memory", "limit": True}
+        yield {"error": "the statement ran out of memory", "limit": True}
     except _LimitExceeded as error:
-        return {"error": str(error), "limit": True}
+        yield {"error": str(error), "limit": True}
     except (UnsupportedValue, duckdb.Error) as error:
-        return {"error": _single_line(error), "limit": False}
+        yield {"error": _single_line(error), "limit": False}
+
+
+def _connect(duckdb: ModuleType, spill_folder: str | None) -> "DuckDBPyConnection":
+    connection: DuckDBPyConnection
+    if spill_folder is None:
+        connection = duckdb.connect(":memory:", config=_LOCKED)
+        return connection
+    import shutil
+
+    from molecule.steps.transform.sql_spill import FOLDER, SpillFileSystem
+
+    # The temporary directory can only be set while external access is enabled.
+    connection = duckdb.connect(":memory:", config=_LOCKED | {"enable_external_access": "true"})
+    connection.register_filesystem(SpillFileSystem(spill_folder))
+    connection.execute(f"SET temp_directory = '{FOLDER}'")
+    free_bytes = shutil.disk_usage(spill_folder).free
+    connection.execute(f"SET max_temp_directory_size = '{free_bytes * 3 // 4}B'")
+    connection.execute("SET enable_external_access = false")
+    return connection
 
 
 def _prepare(connection: "DuckDBPyConnection", now_ms: int, seed: int) -> None:
@@ -109,48 +153,52 @@ def _prepare(connection: "DuckDBPyConnection", now_ms: int, seed: int) -> None:
     connection.execute("SELECT setseed(?)", [seed % _SEEDS / _SEEDS]).fetchall()
 
 
-def _load_table(
-    connection: "DuckDBPyConnection",
-    name: str,
-    columns: Sequence[tuple[str, str, str]],
-    cells: Sequence[Sequence[Any]],
+def _create_table(connection: "DuckDBPyConnection", table: Mapping[str, Any]) -> None:
+    columns = ", ".join(f"{_quote_identifier(name)} {kind}" for name, kind, _ in table["columns"])
+    connection.execute(f"CREATE TABLE {_quote_identifier(table['name'])} ({columns})")
+
+
+def _insert(
+    connection: "DuckDBPyConnection", table: Mapping[str, Any], cells: Sequence[Sequence[Any]]
 ) -> None:
-    table = _quote_identifier(name)
-    definitions = ", ".join(f"{_quote_identifier(column)} {kind}" for column, kind, _ in columns)
-    connection.execute(f"CREATE TABLE {table} ({definitions})")
+    # DuckDB parses JSON many times faster than it converts a Python list.
+    as_json = [input_type != "BLOB" for _, _, input_type in table["columns"]]
     lists = ", ".join(
-        f"unnest(${position}::{input_type}[]::{kind}[])"
-        for position, (_, kind, input_type) in enumerate(columns, 1)
+        f"unnest(from_json_strict(${position}, '[\"{input_type}\"]')::{kind}[])"
+        if as_json[position - 1]
+        else f"unnest(${position}::{input_type}[]::{kind}[])"
+        for position, (_, kind, input_type) in enumerate(table["columns"], 1)
     )
-    size = max(1, _INSERT_BATCH_CELLS // len(columns))
+    size = max(1, _INSERT_BATCH_CELLS // len(cells))
     for start in range(0, len(cells[0]), size):
-        part = [column[start : start + size] for column in cells]
-        connection.execute(f"INSERT INTO {table} SELECT {lists}", part)
+        parts = (column[start : start + size] for column in cells)
+        parameters = [
+            orjson.dumps(part).decode() if is_json else part
+            for part, is_json in zip(parts, as_json, strict=True)
+        ]
+        statement = f"INSERT INTO {_quote_identifier(table['name'])} SELECT {lists}"
+        connection.execute(statement, parameters)
 
 
 def _run_query(
-    connection: "DuckDBPyConnection", statement: str, rows_max: int
-) -> list[dict[str, Any]]:
+    connection: "DuckDBPyConnection", statement: str, rows_max: int | None
+) -> Iterator[list[dict[str, Any]]]:
     cursor = connection.execute(statement)
     columns = [(str(column[0]), column[1]) for column in cursor.description or []]
     names = [name for name, _ in columns]
     if duplicates := sorted({name for name in names if names.count(name) > 1}):
         raise UnsupportedValue(f"the result has more than one column named {duplicates[0]}")
     read = cell_readers(columns)
-    rows: list[dict[str, Any]] = []
-    size_bytes = 0
+    count = 0
     while part := cursor.fetchmany(_FETCH_BATCH_ROWS):
         values = [
             {name: to(cell) for name, to, cell in zip(names, read, row, strict=True)}
             for row in part
         ]
-        rows += values
-        size_bytes += len(orjson.dumps(values))
-        if len(rows) > rows_max:
+        count += len(values)
+        if rows_max is not None and count > rows_max:
             raise _LimitExceeded(f"the result has more than {rows_max} rows (rows_max)")
-        if size_bytes > _RESULT_BYTES_MAX:
-            raise _LimitExceeded(f"the result is larger than {_RESULT_BYTES_MAX} bytes")
-    return rows
+        yield values
 
 
 def _import_duckdb() -> ModuleType:
@@ -171,16 +219,53 @@ def _single_line(error: Exception) -> str:
     return " ".join(str(error).split())
 
 
+def write_frame(stream: IO[bytes], content: bytes) -> None:
+    """Send one part of a streamed request or response. An empty one ends it."""
+    stream.write(len(content).to_bytes(_LENGTH_BYTES))
+    stream.write(content)
+    stream.flush()
+
+
+def read_frames(stream: IO[bytes]) -> Iterator[bytes]:
+    """Yield the parts up to the empty one. Raises `EOFError` if the stream ends before it."""
+
+    def read(length: int) -> bytes:
+        if len(content := stream.read(length)) < length:
+            raise EOFError
+        return content
+
+    while length := int.from_bytes(read(_LENGTH_BYTES)):
+        yield read(length)
+
+
+def _stream() -> None:
+    def exit_with_parent() -> None:
+        os.read(sys.stdin.fileno(), 1)  # The parent sends nothing more, and keeps the pipe open.
+        os._exit(1)
+
+    def received() -> Iterator[Any]:
+        yield from map(decode_value, read_frames(sys.stdin.buffer))
+        threading.Thread(target=exit_with_parent, daemon=True).start()
+
+    parts = received()
+    for response in _responses(next(parts), parts):
+        write_frame(sys.stdout.buffer, lossless_json.dumps(response))
+    write_frame(sys.stdout.buffer, b"")
+
+
 def main() -> None:
     """Read one request from standard input and write the response to standard output.
 
-    The command-line argument is the CPU limit in seconds. The process enforces it on itself,
-    because its parent may exit first.
+    The command-line argument is `STREAM` or the CPU limit in seconds. The process enforces that on
+    itself, because its parent may exit first.
     """
-    seconds = int(sys.argv[1])
-    resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
     resource.setrlimit(resource.RLIMIT_AS, (_PROCESS_BYTES_MAX, _PROCESS_BYTES_MAX))
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    if sys.argv[1] == STREAM:
+        _stream()
+        return
+    seconds = int(sys.argv[1])
+    resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
     request = decode_value(sys.stdin.buffer.read())
     sys.stdout.buffer.write(lossless_json.dumps(run_request(request)))
 

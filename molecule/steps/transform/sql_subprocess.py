@@ -1,19 +1,26 @@
 """Run `sql_database.py` in a new process for each statement, and kill it on timeout."""
 
+import contextlib
+import math
 import os
 import subprocess
 import sys
-from collections.abc import Mapping
-from typing import Any, Final
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import chain
+from typing import IO, Any, Final, cast
 
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
+from molecule.steps.transform.sql_database import STREAM, read_frames, write_frame
 
 _MODULE: Final = "molecule.steps.transform.sql_database"
 _STDERR_LENGTH_MAX: Final = 300
+_POLL_S: Final = 0.1
 
 
 def query(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
@@ -21,7 +28,86 @@ def query(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
 
     Raises `StepError` if the statement fails or exceeds a limit.
     """
-    response = lossless_json.loads_stored(run_subprocess(encode_value(request), time_ms=time_ms))
+    return _rows_of(run_subprocess(encode_value(request), time_ms=time_ms))
+
+
+def run_subprocess(request: bytes, *, time_ms: int) -> bytes:
+    """Send `request` to a new database process and return its output."""
+    with _started(str(time_ms // 1000 + 1)) as process:
+        try:
+            output, errors = process.communicate(request, time_ms / 1000)
+        except subprocess.TimeoutExpired:
+            raise _timed_out(time_ms) from None
+    if process.returncode or not output:
+        raise _exited(process.returncode, errors)
+    return output
+
+
+def stream(
+    request: Mapping[str, Any],
+    cells: Iterable[list[list[Any]]],
+    *,
+    time_ms: int | None,
+    is_cancelled: Callable[[], bool],
+) -> Iterator[list[dict[str, Any]]]:
+    """Add `cells` to the request's first table, run the statement and yield its rows in parts."""
+    deadline_s = math.inf if time_ms is None else time.monotonic() + time_ms / 1000
+    ended = threading.Event()
+
+    def watch() -> None:
+        while not ended.wait(_POLL_S):
+            if is_cancelled() or time.monotonic() > deadline_s:
+                process.kill()
+
+    with _started(STREAM) as process:
+        requests, responses, errors = cast(
+            "tuple[IO[bytes], ...]", (process.stdin, process.stdout, process.stderr)
+        )
+        threading.Thread(target=watch, name="sql.transform", daemon=True).start()
+        try:
+            # If the process has ended early, its output has the reason.
+            with contextlib.suppress(BrokenPipeError):
+                for part in chain([request], cells):
+                    write_frame(requests, encode_value(part))
+                write_frame(requests, b"")
+            yield from map(_rows_of, read_frames(responses))
+        except EOFError:
+            if time_ms is not None and time.monotonic() > deadline_s:
+                raise _timed_out(time_ms) from None
+            last_output = errors.read()
+            raise _exited(process.wait(), last_output) from None
+        finally:
+            ended.set()
+
+
+@contextlib.contextmanager
+def _started(argument: str) -> Iterator[subprocess.Popen[bytes]]:
+    # Do not pass on the worker's environment variables, which may hold credentials.
+    environment = {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
+    try:
+        process = subprocess.Popen(  # noqa: S603 - our own module by our own interpreter
+            [sys.executable, "-P", "-m", _MODULE, argument],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env=environment,
+            cwd="/",
+        )
+    except OSError as error:
+        message = f"sql.transform: cannot start the database process: {error.strerror}"
+        raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.wait()
+        for pipe in filter(None, (process.stdin, process.stdout, process.stderr)):
+            with contextlib.suppress(BrokenPipeError):
+                pipe.close()
+
+
+def _rows_of(output: bytes) -> list[dict[str, Any]]:
+    response = lossless_json.loads_stored(output)
     if "rows" in response:
         rows: list[dict[str, Any]] = response["rows"]
         return rows
@@ -30,35 +116,14 @@ def query(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
     raise data_error(f"statement: {response['error']}", field="statement")
 
 
-def run_subprocess(request: bytes, *, time_ms: int) -> bytes:
-    """Send `request` to a new database process and return its output."""
-    # Do not pass on the worker's environment variables, which may hold credentials.
-    environment = {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
-    seconds = time_ms // 1000 + 1
-    try:
-        completed = subprocess.run(  # noqa: S603 - our own module by our own interpreter
-            [sys.executable, "-P", "-m", _MODULE, str(seconds)],
-            input=request,
-            capture_output=True,
-            timeout=time_ms / 1000,
-            env=environment,
-            cwd="/",
-            check=False,
-        )
-    except subprocess.TimeoutExpired:
-        raise _limit_error(f"the statement timed out after {time_ms} ms (time_max)") from None
-    except OSError as error:
-        message = f"sql.transform: cannot start the database process: {error.strerror}"
-        raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
-    if completed.returncode or not completed.stdout:
-        last = completed.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        reason = (
-            last[:_STDERR_LENGTH_MAX] or "the statement probably exceeded its memory or CPU limit"
-        )
-        raise _limit_error(
-            f"the database process exited with status {completed.returncode}: {reason}"
-        )
-    return completed.stdout
+def _timed_out(time_ms: int) -> StepError:
+    return _limit_error(f"the statement timed out after {time_ms} ms (time_max)")
+
+
+def _exited(status: int, errors: bytes) -> StepError:
+    last = errors.decode(errors="replace").strip().rpartition("\n")[2]
+    reason = last[:_STDERR_LENGTH_MAX] or "the statement probably exceeded its memory or CPU limit"
+    return _limit_error(f"the database process exited with status {status}: {reason}")
 
 
 def _limit_error(reason: str) -> StepError:

@@ -1,20 +1,38 @@
 """The `sql.transform` step: run an SQL query over the list of documents."""
 
 import hashlib
+import importlib.util
 import math
-from collections.abc import Iterator, Mapping, Sequence
+import tempfile
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component import time_limit
+from molecule.component.batches.contract import LongList, Spilled
+from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
-from molecule.component.spec import Example, Field, Spec
-from molecule.component.sql_columns import TYPES, columns_of, table, text_columns
+from molecule.component.spec import Example, Field, FieldKind, Spec
+from molecule.component.sql_columns import (
+    TYPES,
+    Column,
+    columns_of,
+    columns_of_types,
+    table,
+    text_columns,
+    types_of,
+)
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.payload import encode_value
+from molecule.model.encoding.columns import Kind
+from molecule.model.encoding.payload import decode_value, encode_value
+from molecule.model.encoding.rows import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
 from molecule.model.naming.ids import DocumentId
 from molecule.steps.transform import sql_database, sql_subprocess
@@ -22,7 +40,8 @@ from molecule.steps.transform import sql_database, sql_subprocess
 _DOCUMENTS: Final = "documents"
 _VALUE: Final = "value"
 _ROWS_DEFAULT: Final = 100_000
-_ROWS_MAX: Final = 1_000_000
+_ROWS_MAX: Final = 1_000_000_000
+_TIME_MS_DEFAULT: Final = 30_000
 _COLUMNS_MAX: Final = 1_000
 _DIGEST_LENGTH: Final = 16
 _TIME_MS_MAX: Final = 600_000
@@ -48,13 +67,17 @@ _TIME_MS_MAX: Final = 600_000
             "tables": Field.tables(
                 "Lookup tables that the statement may also query. All their columns are text."
             ),
-            "rows_max": Field.integer(
-                "Maximum number of result rows. Exceeding it is a `limit` error.",
-                default=_ROWS_DEFAULT,
+            "rows_max": Field(
+                FieldKind.INTEGER,
+                "Maximum number of result rows. Exceeding it is a `limit` error. Default: "
+                "100,000, and no limit for a long list.",
+                required=False,
                 minimum=1,
                 maximum=_ROWS_MAX,
             ),
-            "time_max": Field.duration("Timeout of the statement, at most `10m`.", default="30s"),
+            "time_max": Field.duration(
+                "Timeout of the statement, at most `10m`. Default: `30s`, and none for a long list."
+            ),
         },
         per="list",
         errors=(
@@ -93,12 +116,14 @@ class SqlTransform:
     at a time.
     """
 
+    takes_long_lists = True
+
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")
         self._columns = config.text_map("columns")
         self._tables = config.texts("tables")
-        self._rows_max = config.integer("rows_max")
-        self._time_ms = config.duration_ms("time_max")
+        self._rows_max = config.integer("rows_max") if config.has("rows_max") else None
+        self._time_ms = config.duration_ms("time_max") if config.has("time_max") else None
         for name, kind in self._columns.items():
             if not TYPES.fullmatch(kind):
                 raise InvalidConfig(
@@ -106,31 +131,71 @@ class SqlTransform:
                 )
         if _DOCUMENTS in self._tables or len(set(self._tables)) < len(self._tables):
             raise InvalidConfig("tables: names must be unique, and `documents` is reserved")
-        if not 0 < self._time_ms <= _TIME_MS_MAX:
+        if self._time_ms is not None and not 0 < self._time_ms <= _TIME_MS_MAX:
             raise InvalidConfig("time_max: must be greater than 0 and at most 10m")
         sql_database.check(self._statement)
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
         """Run the statement and emit one document per row."""
         rows = _input_rows(documents)
-        columns = columns_of(rows, self._columns) or text_columns([_VALUE])
-        if len(columns) > _COLUMNS_MAX:
-            message = f"sql.transform: the documents have more than {_COLUMNS_MAX} distinct fields"
-            raise StepError(message, error_class=ErrorClass.LIMIT, field="columns")
-        request = {
-            "statement": self._statement,
-            "rows_max": self._rows_max,
-            "now_ms": context.names.now_ms,
-            "seed": context.names.seed,
-            "tables": [table(_DOCUMENTS, columns, rows), *self._lookup_tables(context)],
-        }
-        time_ms = math.ceil(min(self._time_ms, time_limit.left_s() * 1000))
+        request = self._request(_table_columns(columns_of(rows, self._columns)), rows, context)
+        request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, len(documents))
+        time_ms = math.ceil(min(self._time_ms or _TIME_MS_DEFAULT, time_limit.left_s() * 1000))
         result_rows = sql_subprocess.query(request, time_ms=time_ms)
         first = documents[0]
         return [
             Emit(None, Document(id_, row, properties=dict(first.properties)))
             for id_, row in zip(_row_ids(first, result_rows), result_rows, strict=True)
         ]
+
+    def process_long_list(self, source: LongList) -> Iterator[Rows]:
+        """Read the list once for its column types, and again to send it to the database."""
+        columns = self._checked_columns(source)
+        head = next(source.batches())
+        request = self._request(columns, [], source.context(head))
+        if importlib.util.find_spec("fsspec"):
+            request["spill_folder"] = tempfile.gettempdir()
+        cells = ([_cells(column, rows) for column in columns] for rows in source.batches())
+        parts = sql_subprocess.stream(
+            request, cells, time_ms=self._time_ms, is_cancelled=source.is_cancelled
+        )
+        like = Rows(0, parent=head.document_ids()[0], properties=head.properties)
+        return _with_row_ids(parts, like, source)
+
+    def _checked_columns(self, source: LongList) -> list[Column]:
+        """Return the list's columns. Raises the errors that converting all of it at once would."""
+        kinds: dict[str, set[str]] = {}
+        declared = columns_of([], self._columns)
+        errors: dict[int, StepError] = {}
+        objects = 0
+        for rows in source.batches():
+            is_table = rows.names is not None
+            objects += len(rows) if is_table else sum(isinstance(v, dict) for v in rows.values())
+            for name, values in _by_field(rows).items():
+                if name not in self._columns and len(kinds) <= _COLUMNS_MAX:
+                    kinds.setdefault(name, set()).update(types_of(values))
+            for index, column in enumerate(declared):
+                try:
+                    _cells(column, rows)
+                except StepError as error:
+                    errors.setdefault(index, error)
+        if 0 < objects < source.count:
+            raise _mixed_error()
+        columns = _table_columns(columns_of_types(kinds, self._columns))
+        if errors:
+            raise errors[min(errors)]
+        return columns
+
+    def _request(
+        self, columns: list[Column], rows: Sequence[Mapping[str, Any]], context: StepContext
+    ) -> dict[str, Any]:
+        return {
+            "statement": self._statement,
+            "rows_max": self._rows_max,
+            "now_ms": context.names.now_ms,
+            "seed": context.names.seed,
+            "tables": [table(_DOCUMENTS, columns, rows), *self._lookup_tables(context)],
+        }
 
     def _lookup_tables(self, context: StepContext) -> Iterator[dict[str, Any]]:
         for name in self._tables:
@@ -145,7 +210,7 @@ def _row_ids(first: Document, rows: Sequence[Mapping[str, Any]]) -> Iterator[Doc
     """Derive ids from row contents, so that effect keys do not depend on row order."""
     seen: dict[str, int] = {}
     for row in rows:
-        digest = hashlib.sha256(encode_value(row)).hexdigest()[:_DIGEST_LENGTH]
+        digest = _digest(row)
         seen[digest] = count = seen.get(digest, 0) + 1
         yield DocumentId(f"{first.id}.{digest}" + (f"-{count}" if count > 1 else ""))
 
@@ -157,5 +222,71 @@ def _input_rows(documents: Sequence[Document]) -> list[Mapping[str, Any]]:
     if not rows:
         return [{_VALUE: item.value} for item in documents]
     if len(rows) < len(documents):
-        raise data_error("sql.transform: the list mixes objects with other values")
+        raise _mixed_error()
     return rows
+
+
+def _mixed_error() -> StepError:
+    return data_error("sql.transform: the list mixes objects with other values")
+
+
+def _digest(row: Mapping[str, Any]) -> str:
+    return hashlib.sha256(encode_value(row)).hexdigest()[:_DIGEST_LENGTH]
+
+
+def _with_row_ids(
+    parts: Iterable[list[dict[str, Any]]], like: Rows, source: LongList
+) -> Iterator[Rows]:
+    """Yield the rows with the ids of `_row_ids`, whose repeated digests are found by sorting."""
+    digests, repeats = ExternalSort(source.spill), ExternalSort(source.spill)
+    kept, start = deque[Spilled](), 0
+    for part in parts:
+        names = list(map(_digest, part))
+        digests.add(zip(names, range(start, start + len(part)), strict=True), 0)
+        kept.append(source.spill(encode_value([names, part], in_order=True)))
+        start += len(part)
+    for _, records in groupby(digests, itemgetter(0)):
+        for count, (_, position) in enumerate(records, 1):
+            if count > 1:
+                repeats.add(((position, count),), 0)
+    remaining, start = iter(repeats), 0
+    repeat = next(remaining, None)
+    while kept:
+        names, part = decode_value(kept.popleft().read())
+        while repeat is not None and repeat[0] < start + len(part):
+            names[repeat[0] - start] += f"-{repeat[1]}"
+            repeat = next(remaining, None)
+        start += len(part)
+        rows = Rows.of_values(part).with_ids([f"{like.parent}.{name}" for name in names])
+        yield replace(rows, properties=like.properties)
+
+
+def _objects(rows: Rows) -> list[Mapping[str, Any]]:
+    return [value if isinstance(value, dict) else {_VALUE: value} for value in rows.values()]
+
+
+def _by_field(rows: Rows) -> dict[str, list[Any]]:
+    """Return the values of each field, with the fields in order of appearance."""
+    fields = {name: rows.column(name) for name in rows.names or ()}
+    for row in () if fields else _objects(rows):
+        for name, value in row.items():
+            fields.setdefault(name, []).append(value)
+    return fields
+
+
+def _table_columns(columns: list[Column]) -> list[Column]:
+    if len(columns) > _COLUMNS_MAX:
+        message = f"sql.transform: the documents have more than {_COLUMNS_MAX} distinct fields"
+        raise StepError(message, error_class=ErrorClass.LIMIT, field="columns")
+    return columns or text_columns([_VALUE])
+
+
+def _cells(column: Column, rows: Rows) -> list[Any]:
+    if rows.columns is None:
+        return column.cells(_objects(rows))
+    source = rows.columns.get(column.name)
+    if source is None:
+        return [None] * len(rows)
+    if source.kind is Kind.TEXT and column.kind == "VARCHAR":
+        return source.values
+    return column.converted(source.values)

@@ -44,6 +44,7 @@ class LongLists:
         self._result_bytes_max = result_bytes_max
         self._store: BatchStore | None = None
         self._thread: ThreadPoolExecutor | None = None
+        self._is_closed = False
 
     @property
     def store(self) -> BatchStore:
@@ -54,6 +55,7 @@ class LongLists:
 
     def close(self) -> None:
         """Stop the thread at its next batch."""
+        self._is_closed = True
         if self._store is not None:
             self._store.close()
         if self._thread is not None:
@@ -69,7 +71,7 @@ class LongLists:
         def keep(content: bytes) -> DocumentRef:
             return store.wait_for(lambda: uploader.upload(content))
 
-        return await self._in_thread(step_calls.run, item, store, keep)
+        return await self._in_thread(step_calls.run, item, store, keep, lambda: self._is_closed)
 
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""

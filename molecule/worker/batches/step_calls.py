@@ -55,7 +55,12 @@ def expanded(documents: Iterable[Document], store: BatchStore) -> Iterator[Docum
         yield from store.load(document).documents() if is_batch(document) else (document,)
 
 
-def run(item: RunBatches, store: BatchStore, keep: Callable[[bytes], DocumentRef]) -> Outputs:
+def run(
+    item: RunBatches,
+    store: BatchStore,
+    keep: Callable[[bytes], DocumentRef],
+    is_cancelled: Callable[[], bool],
+) -> Outputs:
     """Run a step on its documents and batches."""
     step = item.step
     try:
@@ -67,6 +72,7 @@ def run(item: RunBatches, store: BatchStore, keep: Callable[[bytes], DocumentRef
             lambda rows: context_for(item.context, rows.properties),
             store.spill.put,
             keep,
+            is_cancelled,
         )
         return _packed(step.component.process_long_list(source), store)
     except StepError as error:

@@ -48,6 +48,7 @@ FOLDS = (
     "count: c, sum: {s: amount, t: n}, min: {lo: amount}, max: {hi: text}, average: {av: amount}, "
     "first: {f: extra}, last: {l: text}"
 )
+SQL = "type: sql.transform, statement: 'SELECT %s'"
 JOIN = "type: join, others: side = 'b', by: key, set: {'other[]': n}"
 
 
@@ -77,6 +78,16 @@ JOIN = "type: join, others: side = 'b', by: key, set: {'other[]': n}"
         ([f"{JOIN}, on: amount"], "must return a string"),
         ([JOIN], "by: document"),
         (["type: join, table: sides, by: side, missing: keep, set: {name: name}"], ""),
+        (["type: distinct, key: $string(amount)"], ""),
+        (["type: filter, if: n > 3", "type: distinct, key: side"], ""),
+        (["type: map, to: {a: $random(), b: $random()}"], ""),
+        (["type: distinct, key: key"], "non-empty string"),
+        ([SQL % "* FROM documents ORDER BY rowid DESC"], ""),
+        (["type: map, to: side", SQL % "value FROM documents"], ""),
+        ([SQL % "n FROM documents" + ", rows_max: 1050"], "rows_max"),
+        ([SQL % "n FROM documents" + ", columns: {late: BIGINT}"], "not a valid BIGINT"),
+        ([SQL % "n FROM documents" + ", columns: {side: UUID}"], "statement: Conversion"),
+        ([SQL % "sum(i) FROM range(1e13::BIGINT) r(i)" + ", time_max: 300ms"], "timed out"),
         (["type: set, set: {p: \"'x'\", q: $properties.none}"], ""),
     ],
 )
