@@ -227,6 +227,12 @@ class CallContext:
     """Set if `timeout_s` is a default, which then applies to each batch of `list_builder`."""
     row_keys: RowKeys | None = field(default=None, kw_only=True)
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
+    exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(
+        default=None, kw_only=True
+    )
+    """Returns the content that the process's last completed execution submitted under a name, and
+    submits this execution's. A repeated key returns the same content. None in offline runs.
+    """
 
     def time_limit(self, grace_s: float = 0.0) -> AbstractAsyncContextManager[object]:
         """Return a context that raises `TimeoutError` after `timeout_s` plus `grace_s`."""

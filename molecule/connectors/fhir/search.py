@@ -58,7 +58,7 @@ _ISSUES_MAX: Final = 20
         reads_outside=True,
         errors=(
             f"{ERRORS} permanent (`incomplete_result`): the server reports a partial result. "
-            "limit: more than `pages_max` pages or 64 MiB."
+            "limit: more than `pages_max` pages, or 64 MiB with `output: into`."
         ),
         across_failover="The search continues from the last checkpointed page.",
         example=Example(
@@ -132,7 +132,7 @@ class FhirSearch:
         detail += f"; the server reports: {summarize(issues)}" if issues else ""
         if not url:
             return Reply(resources, detail)
-        if pages >= self._pages_max or size > _BYTES_MAX:
+        if pages >= self._pages_max or (size > _BYTES_MAX and not call.takes_long_lists):
             raise refused(
                 f"the result has more than {self._pages_max} pages (pages_max) or {_BYTES_MAX} "
                 "bytes; narrow the search",

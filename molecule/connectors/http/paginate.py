@@ -14,6 +14,8 @@ from dataclasses import replace
 from typing import Any, Final
 from urllib.parse import SplitResult, unquote, urldefrag, urljoin, urlsplit
 
+import orjson
+
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -34,10 +36,13 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
-_PAGES_MAX: Final = 10_000
+_PAGES_MAX: Final = 10_000_000
 _FIRST_MAX: Final = 1_000_000
 _BYTES_MAX: Final = 64 * 1024 * 1024
-"""The limit on the total size of all pages."""
+"""The limit on the total size of all pages, unless they are held in batches."""
+_WHOLE_FLOAT: Final = re.compile(rb"\.0[,}\]]")
+_EXPONENT: Final = re.compile(rb"e\+?[0-9]+[,}\]]")
+_PLAIN_JSON: Final = orjson.OPT_STRICT_INTEGER | orjson.OPT_PASSTHROUGH_SUBCLASS
 _LINK: Final = re.compile(r"<([^>]*)>([^<]*)")
 _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNORECASE)
 _PORTS: Final = {"http": 80, "https": 443}
@@ -114,7 +119,8 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
         reads_outside=True,
         errors=(
             "Each page is transient.definite or permanent as in `http.request`. limit: more "
-            "than `pages_max` pages or 64 MB. data: the page contains no list. "
+            "than `pages_max` pages, or 64 MB with `output: into`. "
+            "data: the page contains no list. "
             "permanent: the URL of the next page is outside the connection's `base_url`. "
             "`timeout`, `retry` and the connection's `rate` apply to each page, and a retry "
             "requests only the page that failed."
@@ -210,7 +216,7 @@ class HttpPaginate:
             sent = {**page, "content": content, "headers": headers}
         response_headers, received = await _fetch_page(client, Request(request.target, sent), call)
         size = page.get("bytes", 0) + len(received)
-        if size > _BYTES_MAX:
+        if size > _BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
@@ -316,7 +322,28 @@ async def _evaluate(expression: Expression, body: Any, names: Names) -> Any:
         raise data_error(
             f"{expression.field}: the page is not a JSON object or array", field=expression.field
         )
+    name = expression.copied_field
+    if name is not None and isinstance(body, dict) and name in body:
+        if isinstance(body[name], bool):
+            return body[name]
+        body = {name: body[name]}
+        if (items := await asyncio.to_thread(_copy_objects, body[name])) is not None:
+            return items
     return await asyncio.to_thread(expression.of, body, {}, names)
+
+
+def _copy_objects(value: Any) -> Any:
+    """Return a list of objects as an expression would, or None if that takes more than sorting.
+
+    An expression sorts keys, turns 2.0 into 2, and has its own rules for long numbers.
+    """
+    if not isinstance(value, list) or set(map(type, value)) != {dict}:
+        return None
+    try:
+        text = orjson.dumps(value, option=_PLAIN_JSON | orjson.OPT_SORT_KEYS)
+    except orjson.JSONEncodeError:
+        return None
+    return None if _WHOLE_FLOAT.search(text) or _EXPONENT.search(text) else orjson.loads(text)
 
 
 def _set_query_parameter(path: str, name: str, value: str) -> str:

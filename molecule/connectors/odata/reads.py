@@ -72,7 +72,8 @@ from molecule.model.errors import InvalidConfig, StepError
         connection=True,
         reads_outside=True,
         errors=(
-            f"{ERRORS} limit: more than `pages_max` pages or 64 MB. permanent: the next page is "
+            f"{ERRORS} limit: more than `pages_max` pages, or 64 MB with `output: into`. "
+            "permanent: the next page is "
             "outside `base_url`. `timeout`, `retry` and `rate` apply to each page."
         ),
         across_failover="The step continues after the last page that was checkpointed.",
@@ -138,7 +139,7 @@ class ODataQuery:
         pages, count = state.get("pages", 0) + 1, state.get("count", 0) + len(entities)
         size = state.get("bytes", 0) + len(lossless_json.dumps(entities))
         detail = f"{pages} pages, {count} entities"
-        if size > BYTES_MAX:
+        if size > BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(f"{BYTES_MAX} bytes; narrow the query", "response_bytes_max")
         if self._in_verify and (entities or not page.next_link):
             # A check needs a document even if nothing matches.

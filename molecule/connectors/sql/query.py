@@ -1,5 +1,6 @@
 """The `sql.query` operation, which outputs the rows of a query as documents."""
 
+import asyncio
 import time
 from collections.abc import Mapping
 from typing import Any, Final
@@ -12,10 +13,12 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.batches.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
 from molecule.connectors.sql.rows import ROWS, read_rows, shape_output
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.rows import Rows
 
 _LOOKUP_S_MAX: Final = 1.0
 
@@ -31,6 +34,7 @@ _LOOKUP_S_MAX: Final = 1.0
             ),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "rows": ROWS,
+            **FIELDS,
         },
         effect=None,
         connection=True,
@@ -40,7 +44,10 @@ _LOOKUP_S_MAX: Final = 1.0
             "exactly one row with `rows: one`. limit: more than `rows_max` rows. "
             "permanent: a rejected statement, including any write."
         ),
-        across_failover="The query runs again, and its result may have changed.",
+        across_failover=(
+            "The query runs again, and its result may have changed. With `cursor`, it starts at "
+            "the same value."
+        ),
         example=Example(
             config="""
                 type: sql.query
@@ -62,6 +69,7 @@ class SqlQuery:
     def __init__(self, config: Config) -> None:
         self._statement = Statement(config)
         self._rows = config.text("rows")
+        self.cursor = Cursor.of(config, self._statement)
         self.reads_batches = self._rows == "each"
         self._is_lookup = False
         """Whether the last result was short and quick. The next one is then fetched with fewer
@@ -70,29 +78,56 @@ class SqlQuery:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
-        return Request(self._statement.summary, self._statement.values(document, context))
+        values = self._statement.values(document, context)
+        body = values if self.cursor is None else {"step": context.step, "parameters": values}
+        return Request(self._statement.summary, body)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
+        if self.cursor is not None:
+            return await self._load_changes(self.cursor, client, request, call)
         builder, values = call.list_builder, request.body
         if builder is None or not self.reads_batches:
-            rows = await _read_at_most(client, self._statement, values, call, client.rows_max)
-            if rows is None:
-                raise too_many_rows(client.rows_max)
+            rows = await _read_in_memory(client, self._statement, values, call)
             return Reply(shape_output(rows, self._rows), f"{len(rows)} rows")
         started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
         try:
             if was_lookup:
                 limit = min(client.rows_max, SHORT_LIST_MAX)
-                rows = await _read_at_most(client, self._statement, values, call, limit)
-                if rows is not None:
-                    count = len(rows)
-                    return Reply(tuple(rows), f"{count} rows")
+                few = await _read_at_most(client, self._statement, values, call, limit)
+                if few is not None:
+                    count = len(few)
+                    return Reply(tuple(few), f"{count} rows")
             output, count = await read_all(client, self._statement, values, call, builder=builder)
             return Reply(output, f"{count} rows")
         finally:
             is_short = was_lookup if count is None else count <= SHORT_LIST_MAX
             self._is_lookup = is_short and time.monotonic() - started_s < _LOOKUP_S_MAX
+
+    async def _load_changes(
+        self, cursor: Cursor, client: Sql, request: Request, call: CallContext
+    ) -> Reply:
+        load = IncrementalLoad(cursor, request.body["step"], request.body["parameters"], call)
+        statement, values = await load.start(client.dialect)
+        if call.list_builder is not None and self.reads_batches:
+            output, count = await read_all(
+                client, statement, values, call, builder=call.list_builder, observe=load.observe
+            )
+        else:
+            rows = await _read_in_memory(client, statement, values, call)
+            output, count = shape_output(rows, self._rows), len(rows)
+            if rows:
+                await asyncio.to_thread(lambda: load.observe(Rows.of_values(rows).columns or {}))
+        return Reply(output, f"{count} rows, {await load.finish()}")
+
+
+async def _read_in_memory(
+    client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext
+) -> list[dict[str, Any]]:
+    rows = await _read_at_most(client, statement, values, call, client.rows_max)
+    if rows is None:
+        raise too_many_rows(client.rows_max)
+    return rows
 
 
 async def _read_at_most(

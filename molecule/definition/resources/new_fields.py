@@ -9,6 +9,8 @@ from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 
+_ABOVE_10_000: Final = ("??????*", "[2-9]????", "1[1-9]???", "10[1-9]??", "100[1-9]?", "1000[1-9]")
+
 FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*.*", "empty_elements"): 8,
     ("*.*", "nulls=nil"): 8,
@@ -22,6 +24,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "on_same_path"): 8,
     ("environments", "key_tables"): 8,
     ("fhir.search", "outcomes"): 8,
+    **{("http.paginate", f"pages_max={digits}"): 8 for digits in _ABOVE_10_000},
     ("kafka", "tombstones"): 8,
     ("kafka.publish", "tombstone"): 8,
     ("mllp.send", "ack_mode"): 8,
@@ -30,6 +33,9 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("soap", "wss_timestamp"): 8,
     ("sort", "keep_order"): 8,
     ("sql.cdc", "adopt_slot"): 8,
+    ("sql.query", "cursor"): 8,
+    ("sql.query", "lookback"): 8,
+    ("sql.query", "since"): 8,
 }
 """The rules version that added each field, by patterns of its owner and its path in the owner.
 

@@ -5,6 +5,7 @@
 
 from typing import Any
 
+from molecule.component.batches.contract import SHORT_LIST_MAX
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode
 from molecule.engine.batches import progress, writes
@@ -20,7 +21,7 @@ from molecule.engine.state.frames import (
     enclosing_compensation,
 )
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Batch, Document, count_documents, is_batch
+from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect
 
 
@@ -49,20 +50,28 @@ def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Re
     pages.count += 1
     frame.request = pages.next_request = next_request
     frame.tries, frame.may_be_done = 0, False
-    if any(type(value) is Batch for value in values):
+    is_long = len(pages.items) > SHORT_LIST_MAX or pages.items.has_batches
+    if is_long and _takes_long_lists(run, frame):
+        # This asks for a checkpoint every few seconds. Each one lists all batches, and stores the
+        # values after the last batch uncompressed.
         progress.record_reading(run, frame, count_documents(pages.items))
-    # The next request does not wait for this checkpoint.
-    run.wants_commit = True
+    else:
+        # The next request does not wait for this checkpoint.
+        run.wants_commit = True
 
 
-def unbatched_values(run: Run, frame: Effects) -> tuple[Any, ...] | None:
-    """Return the values of earlier pages after the last batch, or None if batches are not used."""
+def _takes_long_lists(run: Run, frame: Effects) -> bool:
     node = frame.node
     is_read = node.effect is Effect.PURE and node.output.mode is OutputMode.REPLACE
     # A child execution passes its output to its parent as ordinary documents.
     if not (run.facts.batches and is_read) or run.facts.part_of or node.config.in_verify:
-        return None
-    if node.undo or node.spec.inside or enclosing_compensation(frame.sequence):
+        return False
+    return not (node.undo or node.spec.inside or enclosing_compensation(frame.sequence))
+
+
+def unbatched_values(run: Run, frame: Effects) -> tuple[Any, ...] | None:
+    """Return the values of earlier pages after the last batch, or None if batches are not used."""
+    if not _takes_long_lists(run, frame):
         return None
     items = frame.pages.items.items if frame.pages is not None else []
     return tuple(item.value for item in items[_after_last_batch(items) :])

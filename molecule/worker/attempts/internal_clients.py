@@ -5,6 +5,10 @@ They are created per attempt, because their commands carry the attempt's fencing
 
 from molecule.definition.process.model import StepNode
 from molecule.model.document import DocumentRef
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import EffectKey
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import AssignmentClient
@@ -22,6 +26,7 @@ class InternalClients:
         """Create the clients; `pin_ms` is how long voters retain unreferenced documents."""
         self._assignment = assignment
         self._pin_ms = pin_ms
+        self._order = order
         self.keys = ClusterOperations(
             assignment,
             order.execution,
@@ -39,6 +44,18 @@ class InternalClients:
         """Return one chunk of a stored document."""
         reference = c.DocumentRef(digest=chunk.digest, size_bytes=chunk.size_bytes)
         return await self._assignment.fetch(reference)
+
+    async def exchange_baseline(self, name: str, content: bytes, effect_key: EffectKey) -> bytes:
+        """Return a baseline, and submit the one that replaces it if the execution completes."""
+        is_part = part_ids.parent_of(self._order.execution) is not None
+        if is_part or not self._order.batches:  # Volatile executions have no batches.
+            raise StepError(
+                "a cursor is saved when the whole execution completes, so it cannot be used "
+                "inside `spread` or with `durability: volatile`",
+                error_class=ErrorClass.PERMANENT,
+                error_code="invalid",
+            )
+        return await self.keys.compare(name, content, effect_key=effect_key)
 
     def client(self, step: StepNode) -> ClusterOperations | EnvironmentCache | None:
         """Return the step's internal client, or None if it uses the client of its connection."""

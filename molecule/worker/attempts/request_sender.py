@@ -209,6 +209,7 @@ class RequestSender:
                 list_builder=reading.builder if reading else None,
                 rolling_timeouts=reading.timeouts if reading else None,
                 row_keys=write.keys if write else _single_key(item),
+                exchange_baseline=self._internal_clients.exchange_baseline,
             )
             try:
                 result = await _perform(item, client, call, write)

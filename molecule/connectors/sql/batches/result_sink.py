@@ -49,7 +49,7 @@ class ResultSink:
         self._observe = observe
         self._running: asyncio.Future[None] | None = None
         self._only_page: Callable[[], Page] | None = None
-        """A first page that seems to be the last. It is held back, so that `restart` can drop it."""
+        """A first page that seems to be the last. It is held back so that `restart` drops it."""
         self._discarded_batches = 0
         self._on_page = on_page
         self.count = 0

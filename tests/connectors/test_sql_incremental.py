@@ -1,0 +1,150 @@
+"""Incremental loads with `cursor`, against real databases, through the worker's runner."""
+
+import pytest
+import pytest_asyncio
+
+from molecule.wire.v1 import worker_pb2 as w
+from tests.components.faults import faults_of
+from tests.connectors import test_sql_batches
+from tests.connectors.test_sql_long_queries import COUNT, NUMBERS, steps
+from tests.fakes.loads import Load
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+database = test_sql_batches.database
+
+
+class Source:
+    """A table, and the baselines that the cluster keeps between executions."""
+
+    def __init__(self, database):
+        self.settings, self.run = database
+        self.baselines, self.store = {}, {}
+
+    async def insert(self, *rows):
+        values = (f"({id_}, '2026-03-01 {at}')" if at else f"({id_}, NULL)" for id_, at in rows)
+        await self.run(f"INSERT INTO s VALUES {', '.join(values)}")
+
+    def load(self, statement="SELECT * FROM s", *inputs, then="", **fields):
+        process = steps(statement, **{"cursor": "at", **fields})[:-1] + then + "]"
+        load = Load(process, {"db": ("sql", self.settings)}, *inputs)
+        load.node.store, load.submitted = self.store, {}
+        apply, answers = load.node._apply, {}
+
+        def compare_or_apply(command):
+            if not command.HasField("compare_set"):
+                return apply(command)
+            body = command.compare_set
+            if body.effect_key not in answers:
+                answers[body.effect_key] = self.baselines.get(body.step, "")
+                load.submitted[body.step] = f"{body.set.digest} {body.set.size_bytes}"
+            return w.WordOutcome(applied=True, value=answers[body.effect_key])
+
+        load.node._apply = compare_or_apply
+        return load
+
+    async def finish(self, load):
+        self.outcome = await load.outcome()
+        if self.outcome.state == "COMPLETED":
+            self.baselines |= load.submitted
+        return sorted(row["id"] for row in self.outcome.values if "id" in row)
+
+    async def ids(self, *arguments, **fields):
+        return await self.finish(self.load(*arguments, **fields))
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def source(database):
+    made = Source(database)
+    await made.run("DROP TABLE IF EXISTS s")
+    await made.run("CREATE TABLE s (id integer, at timestamp NULL)")
+    return made
+
+
+async def test_later_loads_read_changes_ties_and_nulls(source):
+    assert await source.ids() == []
+    await source.insert((1, "09:00:00"), (2, "10:00:00"), (3, None))
+    assert await source.ids() == [1, 2, 3]
+    await source.insert((4, "10:00:00"), (5, "11:00:00"))
+    assert await source.ids() == [2, 3, 4, 5]
+    await source.run("DELETE FROM s WHERE id IN (3, 5)")
+    assert await source.ids() == []
+    assert await source.ids(rows="all") == []
+    assert source.outcome.values == [[]]
+
+
+async def test_a_lookback_finds_rows_that_were_committed_late(source):
+    await source.insert((1, "10:00:00"))
+    await source.ids(lookback="10m")
+    await source.insert((2, "09:50:00"), (3, "09:49:59"))
+    assert await source.ids(lookback="10m") == [1, 2]
+
+
+async def test_a_long_result_saves_its_highest_number(source):
+    assert len(await source.ids(f"{NUMBERS};", cursor="id", lookback=2)) == COUNT
+    load = source.load(f"{NUMBERS};", cursor="id", lookback=2)
+    assert await source.finish(load) == [COUNT - 3, COUNT - 2, COUNT - 1]
+    assert f"id from {COUNT - 3}, new cursor {COUNT - 1}" in str(load.node.ended)
+
+
+async def test_changing_since_resets_the_cursor(source):
+    await source.insert((1, None), (2, None), (3, None))
+    assert await source.ids(cursor="id", since=2) == [2, 3]
+    assert await source.ids(cursor="id", since=2) == [3]
+    assert await source.ids(cursor="id", since=0) == [1, 2, 3]
+
+
+async def test_a_failed_load_or_query_keeps_the_cursor(source):
+    await source.insert((1, "09:00:00"), (2, "10:00:00"))
+    await source.ids()
+    await source.insert((3, "11:00:00"))
+    await source.ids(then=", {id: fail, type: raise, code: BROKEN, message: broken}")
+    assert source.outcome.state == "FAILED"
+    await source.ids("SELECT * FROM missing", on_error="continue")
+    assert source.outcome.state == "COMPLETED"
+    assert await source.ids() == [2, 3]
+
+
+async def test_each_parameter_value_has_its_own_cursor(source):
+    await source.insert((1, "08:00:00"), (2, "12:00:00"), (3, "09:00:00"))
+    arguments = ("SELECT * FROM s WHERE id % 2 = :odd", {"odd": 1}, {"odd": 0})
+    assert await source.ids(*arguments, parameters={"odd": "odd"}) == [1, 2, 3]
+    assert await source.ids(*arguments, parameters={"odd": "odd"}) == [2, 3]
+
+
+async def test_a_failover_keeps_the_lower_bound_despite_an_overlapping_load(source):
+    await source.insert((1, "09:00:00"), (2, "10:00:00"))
+    load = source.load()
+    load.die_at(lambda message: load.attempts == 1 and "end_attempt" in str(message), before=True)
+    await load.attempt()
+    await source.ids()
+    assert await source.finish(load) == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"cursor": "other"}, "has no column other, only id, at, name"),
+        ({"cursor": "name"}, "cursor: name "),
+        ({"lookback": 5}, "must be a duration"),
+        ({"cursor": "id", "lookback": "5m"}, "must be a number"),
+    ],
+)
+async def test_an_unsuitable_column_fails_the_first_load(source, fields, message):
+    await source.insert((1, "09:00:00"))
+    await source.ids("SELECT s.*, 'x' AS name FROM s", **fields)
+    assert message in source.outcome.error
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ("lookback: 5m", "requires `cursor`"),
+        ("cursor: at, lookback: -1", "must be a duration"),
+        ("cursor: at, since: 2026-13-01", "since: must be"),
+        ("cursor: a b", "not a valid table or column name"),
+    ],
+)
+async def test_invalid_settings_are_reported(fields, message):
+    config = f"{{id: q, type: sql.query, connection: c, statement: SELECT 1, {fields}}}"
+    assert message in str(faults_of(config))
