@@ -11,6 +11,7 @@ from molecule.model.encoding.exact_number import ExactNumber
 from tests.components.builders import performed
 from tests.connectors.sql_steps import opened, query, refused, step
 from tests.connectors.test_sql_batches import ORIGIN, database, target  # noqa: F401 - fixtures
+from tests.fakes.loads import Load
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -117,3 +118,25 @@ async def test_ignore_drops_neither_a_match_column_nor_a_whole_row(db):
 )
 async def test_types_come_from_an_allow_list_or_from_the_values(declared, values, expected):
     assert type_of(declared, values) == expected
+
+
+@pytest.mark.parametrize("database", ["postgres"], indirect=True)
+@pytest.mark.parametrize("when", ["", "when: id > 0, "])
+@pytest.mark.parametrize("count", [1, 5, 1_200])
+async def test_a_copy_of_any_size_gets_the_types_of_its_source(db, count, when):
+    await db.run("DROP TABLE t")
+    select = (
+        "SELECT n AS id, CAST(n AS numeric(10,2)) AS price, current_date AS day "
+        f"FROM generate_series(1, {count}) AS n"
+    )
+    steps = f"""steps:
+      - {{id: read, type: sql.query, connection: db, statement: "{select}"}}
+      - {{id: keep, type: sql.upsert, connection: db, table: t, match: id, create: true, {when}
+         values: {{id: id, cost: price, day: day}}}}
+    """
+    assert (await Load(steps, {"db": ("sql", db.settings)}).outcome()).error == ""
+    assert await db.run("SELECT count(*) FROM t") == [(count,)]
+    assert await db.run(
+        "SELECT format_type(atttypid, atttypmod) FROM pg_attribute "
+        "WHERE attrelid = to_regclass('t') AND attnum > 0 ORDER BY attnum"
+    ) == [("integer",), ("numeric(10,2)",), ("date",)]

@@ -69,6 +69,7 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCheckpoint.approvals": 8,
     "RecordCheckpoint.counts_signals": 8,
     "EndAttempt.caught_errors": 8,
+    "EndAttempt.rows": 8,
     "VolatileRecord.caught_errors": 8,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

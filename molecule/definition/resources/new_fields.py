@@ -36,6 +36,10 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.query", "cursor"): 8,
     ("sql.query", "lookback"): 8,
     ("sql.query", "since"): 8,
+    ("sql.insert", "create"): 8,
+    ("sql.insert", "new_columns"): 8,
+    ("sql.upsert", "create"): 8,
+    ("sql.upsert", "new_columns"): 8,
 }
 """The rules version that added each field, by patterns of its owner and its path in the owner.
 

@@ -181,6 +181,7 @@ class Committer:
             tuple(updates.outputs.values()),
             run.caught_errors,
             tuple(run.quoted.items()),
+            rows=None if is_resumable or run.load is None else run.load.totals,
         )
 
 

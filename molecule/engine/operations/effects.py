@@ -52,6 +52,8 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 
+_DETAIL_LENGTH_MAX = 1_000
+
 
 def proceed(run: Run, frame: Effects) -> None:
     """Continue with the next document, or complete the step if none is left."""
@@ -218,7 +220,11 @@ def _resolve_after_restore(run: Run, frame: Effects) -> None:
 def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     """Handle a successful reply from the target system."""
     frame.duration_us += event.duration_us
-    frame.detail = event.reply.detail
+    if frame.batching is None or not frame.detail:
+        frame.detail = event.reply.detail
+    elif frame.batching.span and event.reply.detail not in frame.detail:
+        # Only one batch of a load reports that it created the table or added a column.
+        frame.detail = f"{event.reply.detail}; {frame.detail}"[:_DETAIL_LENGTH_MAX]
     run.quoted.update(event.quoted)
     operation_progress.count_result(run, frame)
     if frame.batching is not None and frame.batching.span:

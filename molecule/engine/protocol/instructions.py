@@ -296,6 +296,8 @@ class Finish:
     quoted: tuple[tuple[str, str], ...] = ()
     summarized: int = 0
     """The number of documents in the result, if `documents` is only a summary of it."""
+    rows: tuple[int, int] | None = None
+    """The documents of long lists that were read and written, if the execution finishes."""
 
     @property
     def document_count(self) -> int:

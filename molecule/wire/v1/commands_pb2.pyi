@@ -2875,6 +2875,7 @@ class EndAttempt(_message.Message):
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    ROWS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     state: _builtins.str
@@ -2919,6 +2920,10 @@ class EndAttempt(_message.Message):
     def sent_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___SentTo]:
         """Added to the execution's totals."""
 
+    @_builtins.property
+    def rows(self) -> Global___RowTotals:
+        """Set if the execution finishes and has had a long list."""
+
     def __init__(
         self,
         *,
@@ -2943,14 +2948,39 @@ class EndAttempt(_message.Message):
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        rows: Global___RowTotals | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "result", b"result"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "result", b"result", "rows", b"rows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___EndAttempt: _TypeAlias = EndAttempt  # noqa: Y015
+
+@_typing.final
+class RowTotals(_message.Message):
+    """The documents of long lists that an execution read and wrote, in all attempts."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    READ_FIELD_NUMBER: _builtins.int
+    WRITTEN_FIELD_NUMBER: _builtins.int
+    read: _builtins.int
+    written: _builtins.int
+    def __init__(
+        self,
+        *,
+        read: _builtins.int = ...,
+        written: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["read", b"read", "written", b"written"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RowTotals: _TypeAlias = RowTotals  # noqa: Y015
 
 @_typing.final
 class HttpAnswer(_message.Message):

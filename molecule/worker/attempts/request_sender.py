@@ -43,7 +43,7 @@ from molecule.worker.attempts.connection_gates import (
     SendGuard,
 )
 from molecule.worker.attempts.internal_clients import InternalClients
-from molecule.worker.batches.list_reading import ListReading
+from molecule.worker.batches.list_reading import ListReading, needs_types
 from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.monitoring.metrics import AttemptMetrics
@@ -249,7 +249,13 @@ class RequestSender:
             self._report(RowsRead(item.call, self._now_ms(), count, share))
 
         store, redactors = self._long_lists.store, opened.redactors_of(item.step)
-        return ListReading(store, redactors, report, is_rolling=not item.step.timeout_ms)
+        return ListReading(
+            store,
+            redactors,
+            report,
+            is_rolling=not item.step.timeout_ms,
+            keeps_types=needs_types(opened.process.definition, item.step.path),
+        )
 
 
 def reads_batches(item: PerformRequest) -> bool:

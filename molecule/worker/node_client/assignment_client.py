@@ -138,6 +138,8 @@ class AssignmentClient:
             documents=item.document_count,
             samples=await self._samples(item.outputs),
         )
+        if item.rows is not None:
+            end.rows.read, end.rows.written = item.rows
         if item.documents:
             end.result.CopyFrom(await self._result_payload(item.documents))
         commands.append(c.Command(version=1, end_attempt=end))

@@ -212,6 +212,8 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     step_records.record_steps(state, execution, command.steps, changes)
     step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
+    if command.HasField("rows"):
+        step_records.record_row_totals(state, execution, command.rows, changes)
     result = NO_PAYLOAD
     is_final = is_terminal and not execution.is_cancel_pending
     if command.HasField("result") and is_final:

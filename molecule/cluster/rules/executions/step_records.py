@@ -16,6 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.effect import COMPENSATION_PREFIX
+from molecule.model.encoding import load_progress
 from molecule.model.naming.ids import LetterId
 from molecule.model.runtime import document_samples, sent_to
 from molecule.wire.v1 import commands_pb2 as wire
@@ -60,6 +61,14 @@ def record_steps(
             compensated_step = step.detail.partition("\n")[0].removeprefix(COMPENSATION_PREFIX)
             origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}
             changes.add_event_to_origin(state, execution, "taken_back", origin_facts)
+
+
+def record_row_totals(
+    state: ClusterState, execution: Execution, rows: wire.RowTotals, changes: Changes
+) -> None:
+    """Add the final counts of a load to the timeline, because its checkpoint is deleted."""
+    facts = {"rows_read": rows.read, "rows_written": rows.written}
+    changes.add_event(state, execution, load_progress.EVENT, facts, always=True)
 
 
 def store_samples(

@@ -127,3 +127,17 @@ async def test_json_lines_keep_the_rows_unchanged(get, gateway):
 async def test_the_file_needs_the_payload_permission(get, gateway):
     await checkpoint(gateway.node, rows=ROWS)
     assert "payload.read" in (await get("e1/rejected-rows", VIEWER, 403)).text
+
+
+@pytest.mark.parametrize("state", ["COMPLETED", "FAILED"])
+async def test_a_finished_load_keeps_its_counts_and_mean_rate(get, gateway, state):
+    token = await checkpoint(gateway.node, LoadProgress(9_000, 10, "store"), ROWS)
+    gateway.node.at_ms += 2_000
+    steps = [c.StepRecord(step="store")] * 150
+    rows = c.RowTotals(read=9_000, written=8_997)
+    end = c.EndAttempt(execution="e1", token=token, state=state, steps=steps, rows=rows)
+    await gateway.node.commit_command(end_attempt=end)
+    progress = (await get("e1/progress", VIEWER)).json()["progress"]
+    assert [progress[name] for name in ("read", "written", "rejected")] == [9_000, 8_997, 3]
+    assert progress["rows_per_second"] == pytest.approx(4_500, rel=0.02)
+    assert (progress["step"], progress["time_left_ms"]) == ("", None)
