@@ -8,15 +8,12 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 `test` do I/O.
 """
 
-import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
 
-from molecule.component.batches.contract import RowKeys
+from molecule.component.batches.contract import RowKeys, Timeouts
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.batches.time_limits import RollingTimeouts
 from molecule.component.http_answer import Answer
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
@@ -223,7 +220,7 @@ class CallContext:
     """Collects a result that may not fit in memory. It is set if `takes_long_lists` is, and the
     operation has the attribute `reads_batches`.
     """
-    rolling_timeouts: RollingTimeouts | None = field(default=None, kw_only=True)
+    rolling_timeouts: Timeouts | None = field(default=None, kw_only=True)
     """Set if `timeout_s` is a default, which then applies to each batch of `list_builder`."""
     row_keys: RowKeys | None = field(default=None, kw_only=True)
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
@@ -233,12 +230,6 @@ class CallContext:
     """Returns the content that the process's last completed execution submitted under a name, and
     submits this execution's. A repeated key returns the same content. None in offline runs.
     """
-
-    def time_limit(self, grace_s: float = 0.0) -> AbstractAsyncContextManager[object]:
-        """Return a context that raises `TimeoutError` after `timeout_s` plus `grace_s`."""
-        if self.rolling_timeouts is None:
-            return asyncio.timeout(self.timeout_s + grace_s)
-        return self.rolling_timeouts.limit(self.timeout_s + grace_s)
 
 
 @dataclass(frozen=True, slots=True)

@@ -348,14 +348,14 @@ class Spec:
     )
     returns: bool = False
     """True if the step's output goes directly to the end of the called process or the execution."""
-    by_row: bool = False
-    """True if a plain step's output for a document depends on that document alone, and the step
-    never waits, responds or ends the execution. A long list then passes through it in batches.
-    """
     output_schema: ValueSchema | None = None
     """For an imported operation: the schema of its result."""
     over_http: bool = False
     """True if test cases mock the operation with HTTP responses, like those of `http.request`."""
+    by_row: bool = False
+    """True if a plain step's output for a document depends on that document alone, and the step
+    never waits, responds or ends the execution. A long list then passes through it in batches.
+    """
 
     def __post_init__(self) -> None:
         """Keep `returns` and its former name equal."""

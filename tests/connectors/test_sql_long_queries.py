@@ -6,9 +6,9 @@ import json
 import pytest
 import pytest_asyncio
 
+from molecule.call_timeouts import RollingTimeouts
 from molecule.cli.client.polling import poll_until
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.batches.time_limits import RollingTimeouts
 from molecule.component.contract import CallContext
 from molecule.connectors.sql import query as module
 from molecule.connectors.sql.batches.reading import read_all

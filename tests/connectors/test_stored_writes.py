@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.component.batches.time_limits import RollingTimeouts
+from molecule.call_timeouts import RollingTimeouts
 from molecule.component.contract import CallContext, Request
 from molecule.config import Limits
 from molecule.connectors.file.write import temporary_name

@@ -20,7 +20,9 @@ IMPURE = frozenset(
 )
 """Modules that give access to clocks, the network, disks, randomness, threads or logs."""
 
-HARMLESS = frozenset({"io.StringIO", "io.BytesIO", "pathlib.PurePosixPath"})
+HARMLESS = frozenset(
+    {"io.StringIO", "io.BytesIO", "io.RawIOBase", "pathlib.PurePosixPath", "threading.Lock"}
+)
 """Members of those modules that have no side effects."""
 
 CLOCK_CALLS = frozenset({"now", "utcnow", "today"})

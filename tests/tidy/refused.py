@@ -36,8 +36,15 @@ HOMES = re.compile(r"(?<![\w.])/(?:root|home/\w+|Users/\w+)/")
 ORDINARY_FOLDERS = frozenset({"/", "/tmp", "/srv", "/opt", "/home", "/var", "/var/tmp", "/usr/src"})
 """Parent directories of a checkout that are too common to identify a machine."""
 
-_DETACHED_TASKS = ("oauth2/token_cache.py", "oidc/discovery.py", "vault/kv_secrets.py")
-"""Caches whose refresh must outlive the caller that started it, because others share its result."""
+_DETACHED_TASKS = (
+    "oauth2/token_cache.py",
+    "oidc/discovery.py",
+    "vault/kv_secrets.py",
+    "sql/connector.py",
+)
+"""Work that must outlive its caller: a cache refresh whose result others share, and stopping the
+query of a cancelled call, which closing the connection awaits.
+"""
 
 
 def module_violations(files: Iterable[Source], modules: frozenset[str]) -> list[str]:

@@ -93,6 +93,7 @@ COMPONENTS: Final[dict[str, int]] = {
     **dict.fromkeys(("odata.query", "odata.get", "odata.function", "odata.watch"), 7),
     **dict.fromkeys(("odata.create", "odata.update", "odata.upsert", "odata.delete"), 7),
     **dict.fromkeys(("odata.action", "odata.batch"), 7),
+    "distinct": 8,
 }
 """The rules version that added each step, operation or trigger type. A node with older software
 lacks the type and would fail the work.

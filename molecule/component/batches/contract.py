@@ -4,6 +4,7 @@ Invariant: these methods give the same documents and errors as the component's o
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
@@ -133,3 +134,15 @@ def blame_row(error: StepError, row: int | None) -> None:
 def refuse_batches(reason: str) -> StepError:
     """Return the error that makes the engine send the step's documents one at a time."""
     return StepError(reason, error_class=ErrorClass.DATA, error_code=NO_BATCHES)
+
+
+class Timeouts(Protocol):
+    """The timeouts of a call that may run for as long as it makes progress."""
+
+    def limit(self, seconds: float) -> AbstractAsyncContextManager[None]:
+        """Raise `TimeoutError` after `seconds` without a `restart`."""
+        ...
+
+    def restart(self) -> None:
+        """Start all timeouts again."""
+        ...

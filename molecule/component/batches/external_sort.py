@@ -3,16 +3,17 @@
 List steps group, join and restore the input order with this one primitive.
 """
 
-import copyreg
-import pickle
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from itertools import chain, islice
+from decimal import Decimal
+from itertools import chain, islice, repeat, zip_longest
+from operator import is_
 from typing import Any, Final
 
 from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, Spilled
-from molecule.expression.nothing import Nothing
+from molecule.expression.expression import NOTHING
+from molecule.model.encoding import payload
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.rows import Rows
 
@@ -23,8 +24,6 @@ MEMORY_BYTES_MAX = 64 * 1024 * 1024
 _RUNS_PER_MERGE: Final = 256
 _RECORD_BYTES: Final = 250
 _MEMORY_PER_JSON_BYTE: Final = 4
-
-copyreg.pickle(Nothing, lambda _: "NOTHING")  # It is compared by identity.
 
 
 def memory_bytes(count: int, json_bytes: int) -> int:
@@ -37,6 +36,9 @@ class ExternalSort:
 
     Any two records must differ before their first item that cannot be compared. A position in the
     list ensures that, and makes the sort stable.
+
+    An item is a document value, a `Decimal` or `NOTHING`. A spilled record comes back with its
+    tuples as lists, and padded with None to the length of the other records.
     """
 
     def __init__(self, spill: Callable[[bytes], Spilled]) -> None:
@@ -98,12 +100,9 @@ class ExternalSort:
         self._memory_bytes = 0
 
     def _write(self, records: Iterator[Record], block_records: int) -> list[Spilled]:
-        import cramjam
-
         blocks = []
         while block := list(islice(records, block_records)):
-            content = pickle.dumps(block, pickle.HIGHEST_PROTOCOL)
-            blocks.append(self._spill(bytes(cramjam.lz4.compress_block(content))))
+            blocks.append(self._spill(_encode(block)))
         blocks.reverse()
         return blocks
 
@@ -130,7 +129,7 @@ def _merge(runs: list[list[Spilled]]) -> Iterator[list[Record]]:
     while any(runs) or any(buffers):
         for index, run in enumerate(runs):
             if run and len(buffers[index]) <= refill_at[index]:
-                block = _read(run.pop())
+                block = _decode(run.pop().read())
                 buffers[index] += block
                 refill_at[index] = len(block) // 2
         unfinished = (buffer[-1] for buffer, run in zip(buffers, runs, strict=True) if run)
@@ -144,9 +143,32 @@ def _merge(runs: list[list[Spilled]]) -> Iterator[list[Record]]:
         yield part
 
 
-def _read(block: Spilled) -> list[Record]:
+def _encode(records: list[Record]) -> bytes:
     import cramjam
 
-    content = bytes(cramjam.lz4.decompress_block(block.read()))
-    records: list[Record] = pickle.loads(content)  # noqa: S301 - authenticated, from this process
-    return records
+    columns = [_encode_column(items) for items in zip_longest(*records)]
+    content = payload.encode_value([len(records), columns], in_order=True)
+    return bytes(cramjam.lz4.compress_block(content))
+
+
+def _encode_column(items: Record) -> list[Any]:
+    """Return the items that JSON can hold, and the digits or None for each of the others."""
+    types = set(map(type, items))
+    if types.isdisjoint((Decimal, type(NOTHING))):
+        return [items[:1] if all(map(is_, items, repeat(items[0]))) else items, []]
+    others = {
+        index: None if item is NOTHING else str(item)
+        for index, item in enumerate(items)
+        if item is NOTHING or type(item) is Decimal
+    }
+    return [[None if at in others else item for at, item in enumerate(items)], [*others.items()]]
+
+
+def _decode(content: bytes) -> list[Record]:
+    import cramjam
+
+    count, columns = payload.decode_value(bytes(cramjam.lz4.decompress_block(content)))
+    for items, others in columns:
+        for index, digits in others:
+            items[index] = NOTHING if digits is None else Decimal(digits)
+    return list(zip(*(items * (count // len(items)) for items, _ in columns), strict=True))

@@ -1,7 +1,8 @@
 """Evaluate named expressions for a whole batch, as `Expressions.values` does for one document."""
 
+import re
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.expression.expression import NOTHING, Expression, Expressions
@@ -9,6 +10,8 @@ from molecule.expression.names import Names
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
+
+_RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
 
 
 def evaluate_column(
@@ -28,11 +31,29 @@ def evaluate_columns(
     """Return a column for each expression, and the first error of each row."""
     columns: list[Column] = []
     errors: dict[int, StepError] = {}
+    if sum(bool(_RANDOM.search(one.source)) for one in expressions.items.values()) > 1:
+        return _evaluate_together(expressions, rows, names)
     for expression in expressions.items.values():
         column, failed = evaluate_column(expression, rows, names)
         columns.append(column)
         errors = {**failed, **errors}
     return columns, errors
+
+
+def _evaluate_together(
+    expressions: Expressions, rows: Rows, names: Names
+) -> tuple[list[Column], dict[int, StepError]]:
+    """Evaluate row by row, because the fields of a row draw from one random sequence."""
+    results: list[Mapping[str, Any]] = []
+    errors: dict[int, StepError] = {}
+    for index, document in enumerate(rows.documents()):
+        try:
+            results.append(expressions.values(document, names))
+        except StepError as error:
+            results.append({})
+            errors[index] = error
+    fields = (name.removesuffix("[]") for name in expressions.items)
+    return [Column([row.get(name, NOTHING) for row in results]) for name in fields], errors
 
 
 def map_rows(expressions: Expressions, rows: Rows, names: Names) -> RowsOutcome:

@@ -21,7 +21,7 @@ from molecule.component.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
-from molecule.component.formats.streaming.spooled_input import file_system_of, spooled
+from molecule.component.formats.streaming.single_file_system import file_system_of
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
 from molecule.component.sql_columns import columns_of
 from molecule.expression.expression import data_error
@@ -105,7 +105,7 @@ class _InMemoryDatabase:
 def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
     with (
-        spooled(chunks) if options.in_blocks else BytesIO(join_chunks(chunks)) as file,
+        options.spool(chunks) if options.spool else BytesIO(join_chunks(chunks)) as file,
         _InMemoryDatabase(file=file) as memory,
     ):
         try:

@@ -1,8 +1,9 @@
 """The supported formats, the options for reading them and the record types returned."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import IO, Any, Final
 
 from molecule.component.formats.layouts import Layout
 from molecule.model.encoding.rows import Rows
@@ -92,6 +93,8 @@ class ReadOptions:
     """True to accept and skip the rows that release 0.2.0 does, to restore a batch that it read."""
     in_blocks: bool = False
     """True if the caller accepts `RecordBlock`s, ignores record numbers and keeps no records."""
+    spool: Callable[[Iterable[bytes]], AbstractContextManager[IO[bytes]]] | None = None
+    """Provides an input of any size as a file, for formats that are not read front to back."""
 
     @property
     def codec(self) -> str:

@@ -1,10 +1,10 @@
 """Serialize document values in any supported format. Equal values produce equal bytes."""
 
 import codecs
-import io
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from io import BytesIO
 from itertools import chain
 from typing import Any, Final
 
@@ -128,7 +128,7 @@ def _json(serialize: Callable[[Any], bytes], value: Any) -> bytes:
 
 def _json_lines(values: list[Any]) -> bytes:
     # Each line has a much larger buffer than it needs, so do not keep them all for a `join`.
-    content = io.BytesIO()
+    content = BytesIO()
     content.writelines(map(_json_line, values))
     return content.getvalue()
 

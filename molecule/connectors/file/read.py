@@ -16,6 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
+from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -51,6 +52,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.scratch_files import spooled
 
 _CHUNK_BYTES: Final = 256 * 1024
 PART_BYTES: Final = 8 * 1024 * 1024
@@ -146,6 +148,7 @@ class BaseRead:
             client.record_bytes_max if self.reads_batches else client.file_bytes_max,
             layout=self._layout,
             members=self._members,
+            spool=spooled if self.builder_of(call) else None,
         )
         try:
             if builder := self.builder_of(call):
@@ -168,7 +171,7 @@ class BaseRead:
         size_bytes: int,
     ) -> Reply:
         """Parse a download while it arrives. Raises `TimeoutError` if the call's time is up."""
-        async with call.time_limit(), blocking_chunks(chunks) as source:
+        async with time_limit(call), blocking_chunks(chunks) as source:
             return await asyncio.to_thread(self.reply, source, name, client, call, size_bytes)
 
 
@@ -202,7 +205,7 @@ class FileRead(BaseRead):
         name = request.body["path"]
         call.before_send()
         try:
-            async with call.time_limit():
+            async with time_limit(call):
                 if self.is_large and call.keep is not None:
                     return await _store_file(client.resolve(name), name, call.keep)
                 return await asyncio.to_thread(self._read, client, name, call)

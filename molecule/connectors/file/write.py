@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_output import (
@@ -119,7 +120,7 @@ class FileWrite(BaseWrite):
         temporary = temporary_name(call.effect_key, name)
         folder = None
         try:
-            async with call.time_limit():
+            async with time_limit(call):
                 path, folder = await asyncio.to_thread(open_destination, client, name)
                 await _write_temporary(folder, temporary, content)
             call.before_send()

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -161,7 +162,7 @@ class ObjectClient:
         state = CallState(call)
         try:
             async with (
-                call.time_limit(),
+                time_limit(call),
                 asyncio.timeout_at(None if call.rolling_timeouts else call.deadline),
                 self._slots,
             ):

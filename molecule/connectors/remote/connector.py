@@ -13,6 +13,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
+from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -258,7 +259,7 @@ class RemoteFiles(ABC):
         fence = Fence(call.before_send)
         try:
             async with (
-                call.time_limit(),
+                time_limit(call),
                 asyncio.timeout_at(None if call.rolling_timeouts else call.deadline),
                 self.login() as login,
             ):

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 import structlog
 
+from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -435,8 +436,8 @@ class Sql:
         is_file = isinstance(self.dialect, Sqlite)
         is_rolling = is_streaming and call.rolling_timeouts is not None
         async with (
-            asyncio.timeout(None) if is_file else call.time_limit(_CLOSE_GRACE_S),
-            call.time_limit(),
+            asyncio.timeout(None) if is_file else time_limit(call, _CLOSE_GRACE_S),
+            time_limit(call),
             asyncio.timeout_at(None if is_rolling else call.deadline),
         ):
             yield

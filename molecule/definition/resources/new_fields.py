@@ -25,6 +25,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("environments", "key_tables"): 8,
     ("fhir.search", "outcomes"): 8,
     **{("http.paginate", f"pages_max={digits}"): 8 for digits in _ABOVE_10_000},
+    ("join", "unmatched_others"): 8,
     ("kafka", "tombstones"): 8,
     ("kafka.publish", "tombstone"): 8,
     ("mllp.send", "ack_mode"): 8,

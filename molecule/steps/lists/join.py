@@ -187,9 +187,8 @@ class Join:
             for index, (document, key) in enumerate(zip(batch.documents(), keys, strict=True)):
                 if index in errors:
                     raise errors[index]
-                if key is None:
-                    rows = []
-                else:
+                rows: list[Any] = []
+                if key is not None:
                     rows = next(in_order)[1] if table is None else table.get(key, [])
                 count += len(rows)
                 _check_count(count, self._max)

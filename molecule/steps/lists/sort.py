@@ -16,7 +16,7 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
 
@@ -144,8 +144,8 @@ class _KeyReader:
 def _inverted(compared: Any) -> Any:
     if isinstance(compared, str):
         return compared.encode(errors="surrogatepass").translate(_INVERTED) + b"\xff"
-    if isinstance(compared, Decimal):
-        return compared.copy_negate()
+    if isinstance(compared, Decimal) or (type(compared) is int and compared > SAFE_INTEGER_MAX):
+        return Decimal(compared).copy_negate()
     return None if compared is None else -compared
 
 

@@ -18,10 +18,10 @@ def select_contents(
 
     Raises `StepError` (data) if there is no input, or no file whose name matches `pattern`.
     """
-    value = input_value(document, path)
-    if isinstance(value, Stored):
+    if isinstance(document.value, Stored):
         message = "format: stored bytes can only be split directly before a foreach"
         raise data_error(message, field="format")
+    value = input_value(document, path)
     if path[-1:] == ("content",) and _is_file(parent := input_value(document, path[:-1])):
         value = parent
     if isinstance(value, str | bytes):

@@ -123,7 +123,7 @@ def _connect(duckdb: ModuleType, spill_folder: str | None) -> "DuckDBPyConnectio
         return connection
     import shutil
 
-    from molecule.steps.transform.sql_spill import FOLDER, SpillFileSystem
+    from molecule.steps.transform._sql_spill import FOLDER, SpillFileSystem
 
     # The temporary directory can only be set while external access is enabled.
     connection = duckdb.connect(":memory:", config=_LOCKED | {"enable_external_access": "true"})

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from itertools import dropwhile
 from typing import Final
 
+from molecule.call_timeouts import RollingTimeouts
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.batches.time_limits import RollingTimeouts
 from molecule.definition.process.model import ProcessDefinition
 from molecule.model.document import Batch
 from molecule.model.encoding.columns import Kind

@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
+from molecule.call_timeouts import time_limit
 from molecule.component.contract import (
     CallContext,
     Emit,
@@ -102,7 +103,7 @@ async def perform(
     reply: object
     try:
         # Let the operation's own timeout fire first, because it knows whether anything was sent.
-        async with call.time_limit(_BACKSTOP_S):
+        async with time_limit(call, _BACKSTOP_S):
             if rows is not None:
                 reply = await step.component.perform_rows(client, rows, call)
             elif step.effect is Effect.ONCE:  # One intent covers all pages.

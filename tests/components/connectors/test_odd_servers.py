@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from aioftp import Code, StatusCodeError
 
+from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.mail.imap import FetchedMail, Mailbox, MailServer
 from molecule.connectors.mqtt.connector import Mqtt
 from molecule.connectors.remote.connector import _classify_error as sorted_by_remote_files
@@ -154,7 +155,7 @@ async def test_half_a_file_is_none_over_ftp(size: str, *, is_whole: bool) -> Non
         assert [chunk async for chunk in Cut(size).read("/a")] == [b"a,b\n1,2\n"]
     content = b"x" * (8 if is_whole else 13)
     with nullcontext() if is_whole else pytest.raises(ConnectionError, match="12 of 13 bytes"):
-        await Cut(size).write("/a", content)
+        await Cut(size).write("/a", Outgoing(content))
 
 
 async def test_who_leaves_a_mailbox_that_went_silent_holds_up_nobody() -> None:

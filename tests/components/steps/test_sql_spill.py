@@ -5,8 +5,8 @@ import random
 
 import pytest
 
+from molecule.scratch_files import EncryptedFile
 from molecule.steps.transform import sql_database
-from molecule.steps.transform.sql_spill import EncryptedFile
 
 
 def test_a_file_reads_back_what_was_written_at_any_offset(tmp_path):
@@ -29,11 +29,11 @@ def run(statement, **more):
 
 
 def test_a_statement_that_exceeds_the_memory_spills(tmp_path, monkeypatch):
-    monkeypatch.setitem(sql_database._LOCKED, "memory_limit", "40MB")
-    ordered = "SELECT i, repeat(md5(i::TEXT), 8) AS t FROM range(300000) r(i) ORDER BY t OFFSET 1"
+    monkeypatch.setitem(sql_database._LOCKED, "memory_limit", "80MB")
+    ordered = "SELECT i, repeat(md5(i::TEXT), 8) AS t FROM range(600000) r(i) ORDER BY t OFFSET 1"
     statement = f"SELECT count(i) AS n, max(length(t)) AS longest FROM ({ordered})"
     assert run(statement)["limit"]
-    assert run(statement, spill_folder=str(tmp_path)) == {"rows": [{"n": 299_999, "longest": 256}]}
+    assert run(statement, spill_folder=str(tmp_path)) == {"rows": [{"n": 599_999, "longest": 256}]}
 
 
 @pytest.mark.parametrize("function", ["read_text", "glob"])

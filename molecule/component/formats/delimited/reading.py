@@ -77,7 +77,8 @@ def _without_footer(rows: Iterable[Row | Block], count: int, table: Table) -> It
     held: deque[Row] = deque()
     for row in rows:
         if isinstance(row, Block):
-            yield from (*held, row)
+            yield from held
+            yield row
             held.clear()
         elif not is_blank(row, table.dialect):
             held.append(row)

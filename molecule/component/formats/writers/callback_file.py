@@ -1,11 +1,11 @@
 """Present a function that receives bytes as a file, for libraries that write to one."""
 
-import io
 from collections.abc import Callable
+from io import RawIOBase
 from typing import Any
 
 
-class CallbackFile(io.RawIOBase):
+class CallbackFile(RawIOBase):
     """A file that can only be appended to."""
 
     def __init__(self, output: Callable[[bytes], None]) -> None:

@@ -6,11 +6,11 @@ therefore only supplies the other parts of the workbook.
 
 import contextlib
 import datetime as dt
-import io
 import re
 import zipfile
 from collections.abc import Callable, Iterator
 from functools import cache
+from io import BytesIO
 from typing import IO, Any, Final
 from xml.sax.saxutils import escape
 
@@ -93,7 +93,7 @@ def replacing_cells(
 ) -> Iterator[StreamedSheet]:
     """Write a copy of a workbook, with the cells that the block writes in place of its own."""
     with (
-        zipfile.ZipFile(io.BytesIO(template)) as source,
+        zipfile.ZipFile(BytesIO(template)) as source,
         zipfile.ZipFile(CallbackFile(output), "w") as archive,
     ):
         for member in source.infolist():

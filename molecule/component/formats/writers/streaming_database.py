@@ -3,10 +3,10 @@
 Invariant: the database has no other external access, and writes nothing to disk.
 """
 
-import io
-import threading
 from collections.abc import Callable, Iterator
 from functools import cache
+from io import BytesIO
+from threading import Lock
 from typing import Any, Final, Self, TypeVar
 
 from molecule.component.formats.writers.callback_file import CallbackFile
@@ -88,7 +88,7 @@ class _Streams:
         self._inputs, self._write = inputs, write
         self._remaining = enumerate(inputs())
         self._recent: dict[int, bytes] = {}
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self.failure: BaseException | None = None
 
     def read(self, path: str) -> bytes:
@@ -125,9 +125,9 @@ def _file_system_class() -> Any:
         protocol = _PROTOCOL
         streams: _Streams
 
-        def open(self, path: str, mode: str = "rb", *_: Any, **__: Any) -> io.IOBase:
+        def open(self, path: str, mode: str = "rb", *_: Any, **__: Any) -> BytesIO | CallbackFile:
             if "r" in mode:
-                return io.BytesIO(self.streams.read(path))
+                return BytesIO(self.streams.read(path))
             return CallbackFile(self.streams.write)
 
         def glob(self, path: str, *_: Any, **__: Any) -> list[str]:

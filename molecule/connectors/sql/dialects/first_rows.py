@@ -110,7 +110,8 @@ async def _stream(
     names = list(map(str, result.keys()))
     types = [""] * len(names)
     if connection.dialect.name in ("mysql", "mariadb") and result.cursor is not None:
-        types = [_MYSQL_TYPES.get(column[1], "") for column in result.cursor.description]
+        description: Any = result.cursor.description
+        types = [_MYSQL_TYPES.get(column[1], "") for column in description]
     try:
         while rows := await connection.run_sync(lambda _: result.fetchmany(PAGE_ROWS)):
             await sink.add_rows(names, types, rows)

@@ -33,6 +33,7 @@ async def test_first_delivery_carries_the_input_and_where_to_run_it(node: OneNod
         submitted_at_ms=NOW_MS,
         origin="e1",
         cluster_time_ms=NOW_MS,
+        batches=True,
     )
 
 

@@ -2,15 +2,16 @@
 
 import json
 import random
+from dataclasses import replace
 
 import duckdb
 import pytest
 
+from molecule import scratch_files
 from molecule.component.formats import xml_reading
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
-from molecule.component.formats.streaming import spooled_input
 from molecule.component.formats.streaming.long_files import read_long
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
@@ -140,7 +141,7 @@ def test_json_errors_name_the_layout():
 
 
 def test_parquet_blocks_have_the_values_of_rows_and_the_declared_types(tmp_path, monkeypatch):
-    monkeypatch.setattr(spooled_input, "_MEMORY_BYTES_MAX", 100)
+    monkeypatch.setattr(scratch_files, "_MEMORY_BYTES_MAX", 100)
     path = tmp_path / "a.parquet"
     duckdb.connect().execute(f"""COPY (
         SELECT if(n = 1500, 9223372036854775807, n) AS id, if(n < 1000, null, 'é' || n) AS name,
@@ -148,7 +149,11 @@ def test_parquet_blocks_have_the_values_of_rows_and_the_declared_types(tmp_path,
             if(n = 2100, 'nan', '1.5')::DOUBLE AS ratio, repeat('x', if(n = 3100, 3000, 1)) AS note,
             '2024-01-01 00:00:00.123456789'::TIMESTAMP_NS AS moment
         FROM range(3200) AS t(n)) TO '{path}'""")
-    actual, (block,) = outcome(read_long, path.read_bytes(), "parquet")
+
+    def spooling(chunks, options):
+        return read_long(chunks, replace(options, spool=scratch_files.spooled))
+
+    actual, (block,) = outcome(spooling, path.read_bytes(), "parquet")
     assert repr(actual) == repr(outcome(read, path.read_bytes(), "parquet")[0])
     assert len(block) == 2_000
     assert [column.declared for column in block.columns.values()] == [

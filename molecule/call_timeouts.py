@@ -1,8 +1,19 @@
-"""Time out a call that reads a long list only when it stops making progress."""
+"""Time out a call. A call that reads a long list times out only when it stops making progress."""
 
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
+
+from molecule.component.contract import CallContext
+
+
+def time_limit(
+    call: CallContext, grace_s: float = 0.0
+) -> contextlib.AbstractAsyncContextManager[object]:
+    """Return a context that raises `TimeoutError` after the call's `timeout_s` plus `grace_s`."""
+    if call.rolling_timeouts is None:
+        return asyncio.timeout(call.timeout_s + grace_s)
+    return call.rolling_timeouts.limit(call.timeout_s + grace_s)
 
 
 class RollingTimeouts:

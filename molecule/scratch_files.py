@@ -1,19 +1,22 @@
-"""The file system in which DuckDB keeps the temporary data of one statement, encrypted.
+"""Temporary files with random access, for data that is larger than memory.
 
-DuckDB's own `temp_file_encryption` needs the `httpfs` extension, which would have to be downloaded.
-
-Invariant: the files have no name, and their keys exist only in this process.
+Invariant: the files have no name and are encrypted, and their keys exist only in this process.
 """
 
+import contextlib
 import io
 import os
 import tempfile
-from typing import Any, Final
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import IO, Any, Final, cast
 
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-from fsspec import AbstractFileSystem
 
-FOLDER: Final = "spill://temporary"
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
 _PAGE_BYTES: Final = 32 * 1024
 _STORED_PAGE_BYTES: Final = _PAGE_BYTES + 16
 _NONCE_BYTES: Final = 12
@@ -22,7 +25,7 @@ _NONCE_BYTES: Final = 12
 class EncryptedFile:
     """A file that can be read and overwritten at any offset."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str | None = None) -> None:
         self._file = tempfile.TemporaryFile(dir=folder, buffering=0)  # noqa: SIM115
         self._cipher = AESGCM(AESGCM.generate_key(256))
         self._nonces: dict[int, bytes] = {}
@@ -64,13 +67,15 @@ class EncryptedFile:
         return self._cipher.decrypt(self._nonces[number], stored, None)
 
 
-class _Handle(io.RawIOBase):
+class FileHandle(io.RawIOBase):
+    """An `EncryptedFile` as a file object with its own position."""
+
     def __init__(self, file: EncryptedFile) -> None:
         self._file, self._offset = file, 0
 
-    def seek(self, offset: int, _whence: int = os.SEEK_SET, /) -> int:
-        self._offset = offset
-        return offset
+    def seek(self, offset: int, whence: int = os.SEEK_SET, /) -> int:
+        self._offset = offset + (0, self._offset, self._file.size)[whence]
+        return self._offset
 
     def tell(self) -> int:
         return self._offset
@@ -91,38 +96,35 @@ class _Handle(io.RawIOBase):
         return self._file.size
 
 
-class SpillFileSystem(AbstractFileSystem):  # type: ignore[misc]
-    """The one folder `FOLDER`, whose files are stored in the real folder `folder`."""
+@contextlib.contextmanager
+def spooled(chunks: Iterable[bytes]) -> Iterator[IO[bytes]]:
+    """Provide an input as a file, which is in memory if it is small."""
+    remaining, head = iter(chunks), io.BytesIO()
+    for chunk in remaining:
+        head.write(chunk)
+        if head.tell() > _MEMORY_BYTES_MAX:
+            break
+    else:
+        yield head
+        return
+    with _disk_errors():
+        file = EncryptedFile()
+    with contextlib.closing(file):
+        for chunk in chain([head.getvalue()], remaining):
+            head.close()
+            with _disk_errors():
+                file.write(file.size, chunk)
+        yield cast("IO[bytes]", FileHandle(file))
 
-    protocol = "spill"
-    cachable = False
 
-    def __init__(self, folder: str) -> None:
-        super().__init__()
-        self._folder = folder
-        self._files: dict[str, EncryptedFile] = {}
-
-    def _open(self, path: str, mode: str = "rb", **_: Any) -> _Handle:
-        if path not in self._files:
-            if mode == "rb":
-                raise FileNotFoundError(path)
-            self._files[path] = EncryptedFile(self._folder)
-        return _Handle(self._files[path])
-
-    def info(self, path: str, **_: Any) -> dict[str, Any]:
-        """Describe a file or the folder."""
-        path = self._strip_protocol(path)
-        if path == self._strip_protocol(FOLDER):
-            return {"name": path, "size": 0, "type": "directory"}
-        if path not in self._files:
-            raise FileNotFoundError(path)
-        return {"name": path, "size": self._files[path].size, "type": "file"}
-
-    def ls(self, _path: str, detail: bool = True, **_: Any) -> list[Any]:  # noqa: FBT001, FBT002
-        """List the files."""
-        return [self.info(path) if detail else path for path in self._files]
-
-    def rm(self, path: str, *_: Any, **__: Any) -> None:
-        """Delete a file, if it exists."""
-        if file := self._files.pop(self._strip_protocol(path), None):
-            file.close()
+@contextlib.contextmanager
+def _disk_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise StepError(
+            f"cannot copy the input to a temporary file: {error.strerror or error}; free some "
+            "space, or set TMPDIR for the node to a writable folder on a larger disk",
+            error_class=ErrorClass.LIMIT,
+            error_code="spill",
+        ) from None
