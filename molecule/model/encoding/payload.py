@@ -98,6 +98,9 @@ def stored_parts(payload: bytes) -> list[DocumentRef]:
 
 def _may_have_tags(encoded: bytes) -> bool:
     """Return False if the JSON certainly has no tag key, even in escaped form."""
+    # Searching for one byte is many times faster than searching for several.
+    if b"$" not in encoded and b"\\" not in encoded:
+        return False
     return any(tag in encoded for tag in _ENCODED_TAGS)
 
 

@@ -14,7 +14,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.batches.contract import RowKeys
@@ -146,12 +146,18 @@ async def _covered(
         start, _, bitmap = stored.rpartition("x")
         if stored.startswith(_step_start(keys)):
             bitmaps[start] |= int(bitmap, 16)
-    return {
-        index
-        for family in (families if bitmaps else ())
-        for index, number in zip(family.indexes, family.numbers, strict=True)
-        if bitmaps.get(_block_start(family.start, number // _BLOCK), 0) >> number % _BLOCK & 1
-    }
+    covered: set[int] = set()
+    for family in families if bitmaps else ():
+        blocks = {number // _BLOCK for number in family.numbers}
+        written = {
+            block * _BLOCK + place
+            for block in blocks
+            if (bits := bitmaps.get(_block_start(family.start, block)))
+            for place, bit in enumerate(_BITS)
+            if bits & bit
+        }
+        covered.update(compress(family.indexes, map(written.__contains__, family.numbers)))
+    return covered
 
 
 def _group_keys(families: Iterable[_Siblings], done: set[int]) -> tuple[list[str], set[int]]:

@@ -26,7 +26,7 @@ _SEPARATOR: Final = "\x1f"
 _NULL: Final = "\x1e"
 _NUMBERS_AND_TEXT: Final = frozenset({str, int, float, ExactNumber, type(None)})
 _DIGITS_AS_WRITTEN: Final = frozenset({"numeric", "float4", "float8", "text", "varchar"})
-_CANONICAL_INTEGER: Final = re.compile(r"0|-?[1-9][0-9]*")
+_CANONICAL_INTEGERS: Final = re.compile(rb'\[(?:"(?:0|-?[1-9][0-9]*+)",?)*+\]')
 _LOCK: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
     FROM unnest(CAST(:names AS text[])) AS name
@@ -163,7 +163,7 @@ def _stays_distinct(column: Column, type_: PostgresqlType) -> bool:
     if type_.name not in INTEGER_TYPES:
         return type_.name in ("text", "varchar") and column.kind is not Kind.ANY
     return column.kind is Kind.INTEGER or (
-        column.kind is Kind.TEXT and all(map(_CANONICAL_INTEGER.fullmatch, column.values))
+        column.kind is Kind.TEXT and _CANONICAL_INTEGERS.fullmatch(column.json) is not None
     )
 
 
@@ -211,12 +211,20 @@ def _array(name: str, column: Column, type_: PostgresqlType) -> tuple[str, str |
     """
     if column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES:
         return "string_to_array({}, ',', 'null')", column.json[1:-1].decode()
+    if column.kind is Kind.TEXT and not type_.is_json and _has_only_plain_strings(column.json):
+        return "string_to_array({}, '\",\"')", column.json[2:-2].decode()
     texts = _texts(name, column, type_)
     nulls = texts.count(None)
     joined = _SEPARATOR.join([_NULL if one is None else one for one in texts] if nulls else texts)
     if joined and joined.count(_SEPARATOR) == len(texts) - 1 and joined.count(_NULL) == nulls:
         return f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))", joined
     return "{}::text[]", texts
+
+
+def _has_only_plain_strings(array: bytes) -> bool:
+    """Return whether a JSON array has no null and no escape, so that it need not be decoded."""
+    is_quoted = array.startswith(b'["') and array.endswith(b'"]') and array != b'[""]'
+    return is_quoted and b"\\" not in array and b'",null' not in array
 
 
 def _texts(name: str, column: Column, type_: PostgresqlType) -> list[Any]:
