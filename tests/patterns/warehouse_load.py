@@ -167,8 +167,8 @@ async def _rejected(cluster: Cluster, executions: Iterable[str], rows_each: int)
     """Return the ids of the dead letters' rows, from their positions in their sources."""
     found = []
     for source, execution in enumerate(executions):
-        page = await cluster.read("/api/v1/dead-letters", execution=execution, limit="1000")
-        positions = (int(one["document"].rpartition(".")[2]) for one in page["dead_letters"])
+        page = await cluster.read("deadletters", execution=execution, limit="100", fresh="true")
+        positions = (int(one["document"].rpartition(".")[2]) for one in page["items"])
         found += [source * rows_each + position for position in positions]
     return sorted(found)
 

@@ -125,6 +125,9 @@ async def read_everything(relayed: RelayedSite) -> None:
             await get(f"executions/{execution}{part}")
         if name != "imports":  # The properties of this document include its file's name.
             await get(f"executions/{execution}/documents")
+    # Only the site can serve this file, unless its policy releases payloads.
+    rejected = await relayed.send("GET", f"executions/{executions['rejects']}/rejected-rows")
+    assert rejected.status_code in {200, 403}, rejected.text
     for doubt in (await get(f"executions/{executions['doubts']}"))["doubts"]:
         path = f"executions/{executions['doubts']}/in-doubt-request?effect={doubt['effect_key']}"
         assert (await get(path))["outcome"] == "found"

@@ -5,7 +5,13 @@ owner: data@example.com
 trigger: {type: schedule, cron: "0 2 * * *", zone: UTC}
 options: {overlap: queue, timeout: 2h}
 steps:
-  - {id: read, type: sql.query, connection: shop, statement: SELECT * FROM orders, timeout: 30m}
+  - id: read
+    type: sql.query
+    connection: shop
+    statement: SELECT * FROM orders
+    cursor: updated_at
+    lookback: 10m
+    timeout: 30m
   - id: row
     type: map
     to: {id: id, channel: '"shop"', customer: customer, pieces: pieces, total: total, day: day}
