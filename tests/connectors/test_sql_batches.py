@@ -72,6 +72,7 @@ async def target(database, tmp_path):
     made = Target(database, tmp_path)
     await made.run("DROP TABLE IF EXISTS t")
     await made.run("DROP TABLE IF EXISTS molecule_effects")
+    await made.run("DROP TABLE IF EXISTS molecule_answers")
     await made.run(
         "CREATE TABLE t (id integer, n integer CHECK (n >= 0), s varchar(9) DEFAULT 'd')"
     )

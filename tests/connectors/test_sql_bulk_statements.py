@@ -118,9 +118,11 @@ async def test_a_user_who_may_not_create_tables_loads_into_existing_ones(db):
         await db.run("GRANT SELECT, INSERT ON t, molecule_effects TO app")
     db.settings = db.settings.replace("tester@", "app@")
     await db.run("DELETE FROM t")
+    write = f"{INSERT}, on_error: dead_letter"
     for _ in range(2):
-        outcome = await db.load(f"{INSERT}, on_error: drop", rows({7}), origin=ORIGIN).outcome()
-        assert outcome.state == "COMPLETED"
+        outcome = await db.load(write, rows({7}), origin=ORIGIN).outcome()
+        assert outcome.state == "COMPLETED", outcome.error
+        assert [one[0].id for one in outcome.dead_letters] == ["0.7"], outcome.dead_letters[0]
     assert await db.ids() == [n for n in range(1_500) if n != 7]
 
 

@@ -20,10 +20,7 @@ from molecule.model.encoding.rows import Rows
 @step(
     "distinct",
     Spec(
-        summary=(
-            "Keep the first document of the list with each key. Unlike `dedup`, it remembers "
-            "nothing between executions, and takes lists of any length."
-        ),
+        summary="Keep the list's first document with each key. Unlike `dedup`, it claims no keys.",
         fields={"key": Field.expression("Expression for the key that identifies duplicates.")},
         per="list",
         keeps=True,
