@@ -11,8 +11,6 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import IO, Any, Final, cast
 
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -26,6 +24,8 @@ class EncryptedFile:
     """A file that can be read and overwritten at any offset."""
 
     def __init__(self, folder: str | None = None) -> None:
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
         self._file = tempfile.TemporaryFile(dir=folder, buffering=0)  # noqa: SIM115
         self._cipher = AESGCM(AESGCM.generate_key(256))
         self._nonces: dict[int, bytes] = {}

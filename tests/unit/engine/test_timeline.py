@@ -80,6 +80,7 @@ STORIES: Final[dict[str, tuple[str, Line]]] = {
         ("route", 2, 2, ""),
     ),
     "script": ("{id: it, type: script, code: 'return document'}", ("script", 2, 2, "")),
+    "distinct": ("{id: it, type: distinct, key: n}", ("distinct", 2, 2, "")),
     "set": ("{id: it, type: set, set: {m: '1'}}", ("set", 2, 2, "")),
     "sort": ("{id: it, type: sort, by: {by: n, order: descending}}", ("sort", 2, 2, "")),
     "split": ("{id: it, type: split, path: lines}", ("split", 2, 4, "")),
