@@ -58,6 +58,8 @@ def of_steps_and_answers() -> Iterable[TimelineRow]:
     yield from replica.end("e2", token, "FAILED", steps=[undone]).changes.timeline
     token = replica.start("e3")
     yield from replica.end("e3", token, "WAITING", step="nap", wait_ms=1).changes.timeline
+    token = replica.start("e4")
+    yield from replica.end("e4", token, rows=wire.RowTotals(read=2, written=1)).changes.timeline
 
 
 def of_ends_without_room() -> Iterable[TimelineRow]:

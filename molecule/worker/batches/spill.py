@@ -11,8 +11,6 @@ import threading
 import weakref
 from typing import Final
 
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -25,6 +23,8 @@ class _File:
     """An append-only temporary file, which is closed when nothing refers to it."""
 
     def __init__(self) -> None:
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
         self._file = tempfile.TemporaryFile(prefix="molecule-")  # noqa: SIM115
         weakref.finalize(self, self._file.close)
         self._cipher = AESGCM(AESGCM.generate_key(256))
