@@ -16,6 +16,11 @@ def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:
     return [{"value": document.value, "properties": document.properties} for document in documents]
 
 
+def packed_id(first_id: str, step_path: str) -> DocumentId:
+    """Return the id of the document that holds a step's list, given that of its first document."""
+    return DocumentId(f"{first_id}.all:{step_path.replace('/', ':')}")
+
+
 def unpack_documents(packed: Document) -> list[Document]:
     """Return the documents packed in `packed`, each with a new ID."""
     return [

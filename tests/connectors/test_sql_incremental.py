@@ -3,7 +3,6 @@
 import pytest
 import pytest_asyncio
 
-from molecule.wire.v1 import worker_pb2 as w
 from tests.components.faults import faults_of
 from tests.connectors import test_sql_batches
 from tests.connectors.test_sql_long_queries import COUNT, NUMBERS, steps
@@ -28,25 +27,11 @@ class Source:
     def load(self, statement="SELECT * FROM s", *inputs, then="", **fields):
         process = steps(statement, **{"cursor": "at", **fields})[:-1] + then + "]"
         load = Load(process, {"db": ("sql", self.settings)}, *inputs)
-        load.node.store, load.submitted = self.store, {}
-        apply, answers = load.node._apply, {}
-
-        def compare_or_apply(command):
-            if not command.HasField("compare_set"):
-                return apply(command)
-            body = command.compare_set
-            if body.effect_key not in answers:
-                answers[body.effect_key] = self.baselines.get(body.step, "")
-                load.submitted[body.step] = f"{body.set.digest} {body.set.size_bytes}"
-            return w.WordOutcome(applied=True, value=answers[body.effect_key])
-
-        load.node._apply = compare_or_apply
+        load.node.store, load.node.baselines = self.store, self.baselines
         return load
 
     async def finish(self, load):
         self.outcome = await load.outcome()
-        if self.outcome.state == "COMPLETED":
-            self.baselines |= load.submitted
         return sorted(row["id"] for row in self.outcome.values if "id" in row)
 
     async def ids(self, *arguments, **fields):

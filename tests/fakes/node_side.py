@@ -82,6 +82,10 @@ class NodeSide:
     steps: list[str] = field(default_factory=list)
     timeline: list[c.StepRecord] = field(default_factory=list)
     dead_letters: list[c.DeadLetter] = field(default_factory=list)
+    baselines: dict[str, str] = field(default_factory=dict)
+    submitted: dict[str, str] = field(default_factory=dict)
+    """The baselines that take effect if the execution completes."""
+    _compared: dict[str, str] = field(default_factory=dict)
     answers: list[w.CallAnswer] = field(default_factory=list)
     """Canned answers to return, in order, instead of handling the calls."""
     hold: asyncio.Event | None = None
@@ -136,8 +140,12 @@ class NodeSide:
                     self.intents[intent.effect_key] = (intent, "")
             case "confirm_effects":
                 for one in body.confirmations:
+                    if one.effect_key in self._compared:
+                        continue
                     intent, _ = self.intents[one.effect_key]
                     self.intents[one.effect_key] = (intent, CONFIRMED.get(one.how, "not_done"))
+            case "compare_set":
+                return self._compare(body)
             case "end_attempt":
                 if body.state == "IN_DOUBT" and all(how for _, how in self.intents.values()):
                     return w.WordOutcome(code="nothing_in_doubt")
@@ -145,6 +153,13 @@ class NodeSide:
                     return w.WordOutcome(code="invalid")
                 self._end(body)
         return w.WordOutcome(applied=True)
+
+    def _compare(self, body: c.CompareSet) -> w.WordOutcome:
+        assert all(reference.digest in self.store for reference in (body.set, *body.refers_to))
+        if body.effect_key not in self._compared:
+            self._compared[body.effect_key] = self.baselines.get(body.step, "")
+            self.submitted[body.step] = f"{body.set.digest} {body.set.size_bytes}"
+        return w.WordOutcome(applied=True, value=self._compared[body.effect_key])
 
     def _checkpoint(self, body: c.RecordCheckpoint) -> None:
         assert body.sequence == self.sequence + 1
@@ -163,6 +178,8 @@ class NodeSide:
     def _end(self, body: c.EndAttempt) -> None:
         assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
         self.ended = body
+        if body.state == "COMPLETED":
+            self.baselines.update(self.submitted)
         self.steps += [step.step for step in body.steps]
         self.timeline += body.steps
         self.dead_letters += body.dead_letters

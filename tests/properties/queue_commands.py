@@ -100,6 +100,7 @@ def compare(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, An
     result = wire.CompareSet(
         step="st"[c % 2],
         set=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10),
+        refers_to=[wire.DocumentRef(digest=f"d{part}", size_bytes=10) for part in range(c % 3)],
         **_holder(_running(state, a), b, d),
     )
     return {"compare_set": result}

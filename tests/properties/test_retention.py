@@ -78,5 +78,5 @@ def _refers_to(execution: Execution) -> list[str]:
     requests = [item.request_digest for item in execution.intents.values() if item.request_digest]
     result = [digest for item in execution.signals.values() for digest in item.payload.digests]
     sets = progress.compared.values() if progress is not None else ()
-    compared = [one.digest for pair in sets for one in pair if one is not None]
+    compared = [digest for pair in sets for digest in pair.digests]
     return [*execution.input.digests, *position, *requests, *result, *compared]

@@ -297,7 +297,7 @@ def _check_documents(state: ClusterState) -> Iterator[str]:
     for table in state.retained.values():
         for record in table.values():
             wanted.update(record.digests)
-    wanted.update(entry.digest for entry in state.baselines.values())
+    wanted.update(digest for entry in state.baselines.values() for digest in entry.digests)
     for queue in state.item_queues.values():
         wanted.update(digest for item in queue.items.values() for digest in item.digests)
     for letter in state.letters.values():
@@ -354,7 +354,7 @@ def _referenced_digests(execution: Execution) -> Iterator[str]:
     if execution.progress is not None:
         yield from execution.progress.position.digests
         for compared in execution.progress.compared.values():
-            yield from (entry.digest for entry in compared if entry is not None)
+            yield from compared.digests
     for signal in execution.signals.values():
         yield from signal.payload.digests
     yield from (item.request_digest for item in execution.intents.values() if item.request_digest)

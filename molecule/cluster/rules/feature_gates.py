@@ -64,6 +64,7 @@ FIELDS: Final[dict[str, int]] = {
     "ReleaseProcess.verify_for_ms": 8,
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,
+    "CompareSet.refers_to": 8,
     "PurgeEnded.versions": 8,
     "RecordCheckpoint.caught_errors": 8,
     "RecordCheckpoint.approvals": 8,

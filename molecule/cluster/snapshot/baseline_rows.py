@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import SetComparison, StoredSet
+from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import Digest, ProcessName
 from molecule.wire.v1 import commands_pb2, state_pb2
 
@@ -15,14 +16,15 @@ def encode(state: ClusterState, key: str) -> bytes | None:
     baseline = state.baselines.get((environment, ProcessName(process), step))
     if baseline is None:
         return None
-    return state_pb2.BaselineRow(set=_encode_set(baseline)).SerializeToString(deterministic=True)
+    row = state_pb2.BaselineRow(set=_encode_set(baseline), parts=_encode_parts(baseline))
+    return row.SerializeToString(deterministic=True)
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
     """Load a baseline from its row."""
     environment, process, step = row_codec.split_row_key(key)
     row = state_pb2.BaselineRow.FromString(value)
-    state.baselines[environment, ProcessName(process), step] = _decode_set(row.set)
+    state.baselines[environment, ProcessName(process), step] = _decode_set(row.set, row.parts)
 
 
 def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.ComparedRow]:
@@ -32,6 +34,8 @@ def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.
             step=step,
             set=_encode_set(comparison.submitted),
             before=_encode_set(comparison.before) if comparison.before is not None else None,
+            set_parts=_encode_parts(comparison.submitted),
+            before_parts=_encode_parts(comparison.before),
         )
         for step, comparison in sorted(compared.items())
     ]
@@ -41,15 +45,23 @@ def decode_comparisons(rows: Iterable[state_pb2.ComparedRow]) -> dict[str, SetCo
     """Decode an execution's set comparisons."""
     return {
         row.step: SetComparison(
-            _decode_set(row.set), _decode_set(row.before) if row.HasField("before") else None
+            _decode_set(row.set, row.set_parts),
+            _decode_set(row.before, row.before_parts) if row.HasField("before") else None,
         )
         for row in rows
     }
 
 
-def _encode_set(stored_set: StoredSet) -> commands_pb2.DocumentRef:
+def _encode_parts(stored_set: StoredSet | None) -> list[commands_pb2.DocumentRef]:
+    return list(map(_encode_set, stored_set.parts if stored_set is not None else ()))
+
+
+def _encode_set(stored_set: StoredSet | DocumentRef) -> commands_pb2.DocumentRef:
     return commands_pb2.DocumentRef(digest=stored_set.digest, size_bytes=stored_set.size_bytes)
 
 
-def _decode_set(row: commands_pb2.DocumentRef) -> StoredSet:
-    return StoredSet(Digest(row.digest), row.size_bytes)
+def _decode_set(
+    row: commands_pb2.DocumentRef, parts: Iterable[commands_pb2.DocumentRef]
+) -> StoredSet:
+    references = tuple(DocumentRef(Digest(part.digest), part.size_bytes) for part in parts)
+    return StoredSet(Digest(row.digest), row.size_bytes, references)

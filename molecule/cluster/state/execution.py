@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.queue_item import ItemKey
+from molecule.model.document import DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
     Digest,
@@ -153,6 +154,18 @@ class StoredSet(NamedTuple):
 
     digest: Digest
     size_bytes: int
+    parts: tuple[DocumentRef, ...] = ()
+    """The documents that hold a long list. The set itself then only lists them."""
+
+    @property
+    def references(self) -> tuple[DocumentRef, ...]:
+        """All documents that must stay in the store."""
+        return (DocumentRef(self.digest, self.size_bytes), *self.parts)
+
+    @property
+    def digests(self) -> list[Digest]:
+        """The digests of `references`."""
+        return [reference.digest for reference in self.references]
 
 
 class SetComparison(NamedTuple):
@@ -160,6 +173,11 @@ class SetComparison(NamedTuple):
 
     submitted: StoredSet
     before: StoredSet | None
+
+    @property
+    def digests(self) -> list[Digest]:
+        """The digests of the documents that hold both sets."""
+        return [*self.submitted.digests, *(self.before.digests if self.before else ())]
 
 
 @dataclass(slots=True)

@@ -97,7 +97,7 @@ def _digests(state: ClusterState, execution: Execution) -> Iterator[str]:
     yield from progress.position.digests
     yield from (intent.request_digest for intent in progress.intents.values())
     for comparison in progress.compared.values():
-        yield from (stored.digest for stored in comparison if stored is not None)
+        yield from comparison.digests
     for signal in progress.signals.values():
         yield from signal.payload.digests
         awaited = ExecutionId(completion_signals.completed_execution(signal.awaited.name) or "")

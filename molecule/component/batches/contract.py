@@ -51,6 +51,10 @@ class Spilled(Protocol):
         ...
 
 
+def _needs_cluster(*_arguments: object) -> bytes:
+    raise StepError("this list has no access to a cluster", error_class=ErrorClass.PERMANENT)
+
+
 @dataclass(frozen=True, slots=True)
 class LongList:
     """The input of a list step. Its methods block, and the step runs in a thread."""
@@ -66,6 +70,10 @@ class LongList:
     """Stores one part of a `Stored` value in the cluster."""
     is_cancelled: Callable[[], bool] = lambda: False
     """Returns whether the attempt has ended. Any thread may call it."""
+    fetch: Callable[[DocumentRef], bytes] = _needs_cluster
+    """Returns a part that `keep` has stored, in this execution or as part of a baseline."""
+    exchange_baseline: Callable[[str, bytes, Sequence[DocumentRef]], bytes] = _needs_cluster
+    """Like `CallContext.exchange_baseline`, for content that refers to the given parts."""
 
 
 @runtime_checkable

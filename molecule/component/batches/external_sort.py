@@ -79,11 +79,16 @@ class ExternalSort:
             runs = [*runs[count:], self._write(merged, self._block_records)]
         return chain.from_iterable(_merge(runs))
 
-    def documents(self) -> Iterator[Rows]:
-        """Yield the sorted documents of records that end as those of `document_fields` do."""
+    def parts(self) -> Iterator[list[Record]]:
+        """Yield the sorted records in lists of the size of a batch."""
         records = iter(self)
         size = max(1, min(BATCH_ROWS, BATCH_BYTES // max(self.record_bytes, 1)))
         while part := list(islice(records, size)):
+            yield part
+
+    def documents(self) -> Iterator[Rows]:
+        """Yield the sorted documents of records that end as those of `document_fields` do."""
+        for part in self.parts():
             *_, ids, media_types, properties, values = zip(*part, strict=True)
             rows = Rows.of_values(list(values)).with_ids(ids)
             yield _with_metadata(rows, media_types, properties)

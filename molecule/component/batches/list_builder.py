@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
-from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, SHORT_LIST_MAX
+from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, SHORT_LIST_MAX, Spilled
 from molecule.model.document import Batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
@@ -12,6 +12,11 @@ from molecule.model.errors import StepError
 
 _BATCHES_MAX: Final = 16_384
 """Every checkpoint lists all batches."""
+
+
+class _InMemory(bytes):
+    def read(self) -> bytes:
+        return bytes(self)
 
 
 class ListBuilder:
@@ -30,8 +35,11 @@ class ListBuilder:
         on_progress: Callable[[int, float], None] = lambda *_: None,
         *,
         keeps_types: bool = False,
+        spill: Callable[[bytes], Spilled] = _InMemory,
     ) -> None:
         self._store = store
+        self.spill = spill
+        """Keeps temporary data, for a reader that must sort its values first."""
         self._on_progress = on_progress
         self._keeps_types = keeps_types
         self._batches: list[Batch] = []

@@ -25,6 +25,14 @@ def evaluate_column(
     return Column(evaluated.values, declared=copied.declared if copied else ""), evaluated.errors
 
 
+def evaluate_keys(expression: Expression, rows: Rows, names: Names) -> list[str]:
+    """Return what `Expression.text` does for each row, or raise its first error."""
+    column, _ = evaluate_column(expression, rows, names)
+    if column.kind is Kind.ANY or None in column.values or "" in column.values:
+        return [expression.text(document, names) for document in rows.documents()]
+    return list(map(str, column.values))
+
+
 def evaluate_columns(
     expressions: Expressions, rows: Rows, names: Names
 ) -> tuple[list[Column], dict[int, StepError]]:

@@ -9,9 +9,9 @@ from itertools import takewhile
 from typing import Final
 
 from molecule.component.batches.contract import SHORT_LIST_MAX, LongListStep, RowsStep
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import progress
-from molecule.engine.flow import error_catching, step_contexts, step_outcomes
+from molecule.engine.flow import error_catching, step_contexts, step_outcomes, whole_lists
 from molecule.engine.protocol.events import BatchesRan, FailedRow
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ExpandBatches, RunBatches, StepNote
@@ -32,6 +32,9 @@ class _Mode(Enum):
 
 def start(run: Run, sequence: Sequence, node: StepNode) -> None:
     """Start the sequence's current step, whose input contains batches."""
+    if node.kind == "operation" and node.spec.per == "list" and sequence.is_incomplete:
+        run.fail_step(sequence, whole_lists.incomplete(node))
+        return
     sequence.inner = frame = Batched(sequence, node, started_at_ms=run.now_ms)
     proceed(run, frame)
 
@@ -79,6 +82,10 @@ def on_ran(run: Run, frame: Batched, event: BatchesRan) -> None:
         sequence.documents, sequence.inner = DocumentList(expanded), None
         run.ready.append(sequence)
         return
+    if frame.node.kind == "operation":
+        # The output depends on the cluster's state, so no request may use it before a checkpoint.
+        run.progress.results += 1
+        run.progress.effects = run.progress.results
     frame.detail = frame.detail or "\n".join(event.notes)
     for output in outputs:
         if isinstance(output, FailedRow):
@@ -107,7 +114,7 @@ def _fail_row(run: Run, frame: Batched, document: Document, failure: Failure) ->
 
 
 def _mode(run: Run, sequence: Sequence, node: StepNode) -> _Mode:
-    if node.kind == "operation" or any(node.paths.values()):
+    if (node.kind == "operation" and not _is_like_list_step(node)) or any(node.paths.values()):
         return _Mode.EXPAND
     # The documents of one batch share their `$parent`, and are not registered as parents.
     reads_parent = run.process.definition.reads_parent
@@ -120,6 +127,12 @@ def _mode(run: Run, sequence: Sequence, node: StepNode) -> _Mode:
     mixes_parents = reads_parent and len(set(map(_parent_of, sequence.documents))) > 1
     is_possible = is_supported and not mixes_parents and _has_one_origin(sequence)
     return _Mode.LIST if is_possible else _Mode.EXPAND
+
+
+def _is_like_list_step(node: StepNode) -> bool:
+    """Return whether an operation takes the whole list, and no setting treats it as a document."""
+    is_plain = node.on_error is OnError.FAIL and node.when_empty in (None, WhenEmpty.RUN)
+    return node.spec.per == "list" and is_plain and not (node.undo or node.config.in_verify)
 
 
 def _has_one_origin(sequence: Sequence) -> bool:

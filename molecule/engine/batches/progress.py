@@ -52,7 +52,7 @@ def count_read(run: Run, frame: Effects, values: tuple[Any, ...]) -> None:
         run.load.written, run.load.combined = run.load.written + run.load.combined, 0
     if any(type(value) is Batch for value in values):
         count = count_values(values)
-        of(run).read += count
+        of(run).read += 0 if frame.node.spec.inside else count
         _record(run, frame.node, count, count, frame.started_at_ms)
 
 

@@ -14,9 +14,7 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.naming.ids import DocumentId
 
-_ALL: Final = "all"
 INCOMPLETE: Final = "incomplete"
 """The error code of an incomplete list."""
 
@@ -27,14 +25,19 @@ def join(sequence: Sequence, node: StepNode) -> Failure | None:
     The `when_empty` placeholder becomes an empty list.
     """
     documents = sequence.documents
-    first, end = documents[0], f".{_ALL}:{node.path.replace('/', ':')}"
-    if len(documents) == 1 and first.id.endswith(end):
+    first = documents[0]
+    if len(documents) == 1 and first.id.endswith(document_lists.packed_id("", node.path)):
         return None
     if sequence.is_incomplete:
-        message = "a document of the list failed or is in doubt, and would wrongly count as removed"
-        return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
+        return incomplete(node)
     is_empty = first.id.endswith(step_contexts.empty_id_suffix(node))
     value = [] if is_empty else document_lists.pack_documents(documents)
-    name = DocumentId(f"{first.id}{end}")
+    name = document_lists.packed_id(first.id, node.path)
     sequence.documents = DocumentList([Document(name, value, properties=first.properties)])
     return None
+
+
+def incomplete(node: StepNode) -> Failure:
+    """Return the failure of a step whose list lacks a document."""
+    message = "a document of the list failed or is in doubt, and would wrongly count as removed"
+    return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)

@@ -62,11 +62,12 @@ def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Re
 
 def _takes_long_lists(run: Run, frame: Effects) -> bool:
     node = frame.node
-    is_read = node.effect is Effect.PURE and node.output.mode is OutputMode.REPLACE
+    is_read = (node.effect is Effect.PURE and not node.spec.inside) or node.spec.per == "list"
+    is_read = is_read and node.output.mode is OutputMode.REPLACE
     # A child execution passes its output to its parent as ordinary documents.
     if not (run.facts.batches and is_read) or run.facts.part_of or node.config.in_verify:
         return False
-    return not (node.undo or node.spec.inside or enclosing_compensation(frame.sequence))
+    return not (node.undo or enclosing_compensation(frame.sequence))
 
 
 def unbatched_values(run: Run, frame: Effects) -> tuple[Any, ...] | None:

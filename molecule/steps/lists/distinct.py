@@ -6,14 +6,12 @@ from operator import itemgetter
 
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.mapping import evaluate_column
+from molecule.component.batches.mapping import evaluate_keys
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.columns import Kind
 from molecule.model.encoding.rows import Rows
 
 
@@ -51,7 +49,7 @@ class Distinct:
         """Find the positions of the duplicates by sorting the keys, and then filter the list."""
         keys, duplicates, start = ExternalSort(source.spill), ExternalSort(source.spill), 0
         for rows in source.batches():
-            texts = self._keys(rows, source.context(rows).names)
+            texts = evaluate_keys(self._key, rows, source.context(rows).names)
             positions = range(start, start + len(rows))
             keys.add(zip(texts, positions, strict=True), sum(map(len, texts)) // len(rows))
             start += len(rows)
@@ -68,9 +66,3 @@ class Distinct:
                 duplicate = next(remaining, source.count)
             start += len(rows)
             yield rows.where(mask)
-
-    def _keys(self, rows: Rows, names: Names) -> list[str]:
-        column, _ = evaluate_column(self._key, rows, names)
-        if column.kind is Kind.ANY or None in column.values or "" in column.values:
-            return [self._key.text(document, names) for document in rows.documents()]
-        return list(map(str, column.values))

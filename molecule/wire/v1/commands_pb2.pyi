@@ -4363,6 +4363,7 @@ class CompareSet(_message.Message):
     EFFECT_KEY_FIELD_NUMBER: _builtins.int
     STEP_FIELD_NUMBER: _builtins.int
     SET_FIELD_NUMBER: _builtins.int
+    REFERS_TO_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -4373,6 +4374,10 @@ class CompareSet(_message.Message):
     def set(self) -> Global___DocumentRef:
         """Already stored on a majority of voters."""
 
+    @_builtins.property
+    def refers_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
+        """The parts of a long list, which `set` lists."""
+
     def __init__(
         self,
         *,
@@ -4382,10 +4387,11 @@ class CompareSet(_message.Message):
         effect_key: _builtins.str = ...,
         step: _builtins.str = ...,
         set: Global___DocumentRef | None = ...,
+        refers_to: _abc.Iterable[Global___DocumentRef] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "sequence", b"sequence", "set", b"set", "step", b"step", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "refers_to", b"refers_to", "sequence", b"sequence", "set", b"set", "step", b"step", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

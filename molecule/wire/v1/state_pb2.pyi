@@ -2331,6 +2331,8 @@ class ComparedRow(_message.Message):
     STEP_FIELD_NUMBER: _builtins.int
     SET_FIELD_NUMBER: _builtins.int
     BEFORE_FIELD_NUMBER: _builtins.int
+    SET_PARTS_FIELD_NUMBER: _builtins.int
+    BEFORE_PARTS_FIELD_NUMBER: _builtins.int
     step: _builtins.str
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
@@ -2338,16 +2340,22 @@ class ComparedRow(_message.Message):
     def before(self) -> _commands_pb2.DocumentRef:
         """Absent if there is no baseline yet."""
 
+    @_builtins.property
+    def set_parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
+    @_builtins.property
+    def before_parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
     def __init__(
         self,
         *,
         step: _builtins.str = ...,
         set: _commands_pb2.DocumentRef | None = ...,
         before: _commands_pb2.DocumentRef | None = ...,
+        set_parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
+        before_parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "set", b"set", "step", b"step"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_parts", b"before_parts", "set", b"set", "set_parts", b"set_parts", "step", b"step"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2360,16 +2368,22 @@ class BaselineRow(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     SET_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]:
+        """The parts of a long list, which `set` lists."""
+
     def __init__(
         self,
         *,
         set: _commands_pb2.DocumentRef | None = ...,
+        parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["set", b"set"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["parts", b"parts", "set", b"set"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -145,6 +145,7 @@ class ExecutionRunner:
         self._record_reader = RecordReader(self._assignment.fetch)
         self._long_lists = LongLists(
             self._assignment,
+            self._internal_clients.keys,
             services.spill,
             pin_ms=limits.document_pin_ms,
             result_bytes_max=limits.document_bytes_max,

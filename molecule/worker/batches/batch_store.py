@@ -117,9 +117,11 @@ class BatchStore:
             raise (failed.subgroup(Fenced) or failed).exceptions[0] from None
 
     def _read(self, batch: Batch) -> bytes:
-        if isinstance(batch.local, SpilledBytes):
-            return batch.local.read()
-        (part,) = batch.parts
+        local = batch.local
+        return local.read() if isinstance(local, SpilledBytes) else self.fetch(batch.parts[0])
+
+    def fetch(self, part: DocumentRef) -> bytes:
+        """Return content that is stored in the cluster."""
         wanted = c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
         content = self.wait_for(lambda: self._documents.fetch(wanted))
         if hashlib.sha256(content).hexdigest() != part.digest:

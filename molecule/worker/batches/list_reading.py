@@ -50,7 +50,9 @@ class ListReading:
                 reported_s = time.monotonic()
                 loop.call_soon_threadsafe(report, count, share)
 
-        self.builder = ListBuilder(keep, on_progress, keeps_types=keeps_types)
+        self.builder = ListBuilder(
+            keep, on_progress, keeps_types=keeps_types, spill=store.spill.put
+        )
 
 
 def needs_types(process: ProcessDefinition, reader_path: str) -> bool:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from typing import Any, Final, TypeVar
 
@@ -21,12 +22,14 @@ from molecule.engine.protocol.instructions import (
 from molecule.model.document import Document, DocumentRef, Stored, is_batch
 from molecule.model.encoding import long_results
 from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime import document_samples
 from molecule.worker.batches import step_calls, write_preparation
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.node_client.chunk_upload import ChunkUploader, DocumentStore
+from molecule.worker.node_client.cluster_operations import ClusterOperations
 
 _Result = TypeVar("_Result")
 _Report = TypeVar("_Report", Commit, Finish)
@@ -38,8 +41,15 @@ class LongLists:
     """The batches of one attempt and the thread that works on them, both created on first use."""
 
     def __init__(
-        self, documents: DocumentStore, spill: Spill, *, pin_ms: int, result_bytes_max: int
+        self,
+        documents: DocumentStore,
+        cluster: ClusterOperations,
+        spill: Spill,
+        *,
+        pin_ms: int,
+        result_bytes_max: int,
     ) -> None:
+        self._cluster = cluster
         self._documents, self._spill, self._pin_ms = documents, spill, pin_ms
         self._result_bytes_max = result_bytes_max
         self._store: BatchStore | None = None
@@ -71,7 +81,15 @@ class LongLists:
         def keep(content: bytes) -> DocumentRef:
             return store.wait_for(lambda: uploader.upload(content))
 
-        return await self._in_thread(step_calls.run, item, store, keep, lambda: self._is_closed)
+        def exchange_baseline(name: str, content: bytes, parts: Sequence[DocumentRef]) -> bytes:
+            # A later owner may have read other rows, so it submits its list under another key.
+            key = EffectKey(f"{name}/{self._cluster.token}.{item.call}")
+            compare = partial(self._cluster.compare, name, content, effect_key=key, parts=parts)
+            return store.wait_for(compare)
+
+        return await self._in_thread(
+            step_calls.run, item, store, keep, lambda: self._is_closed, exchange_baseline
+        )
 
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""

@@ -60,6 +60,7 @@ def run(
     store: BatchStore,
     keep: Callable[[bytes], DocumentRef],
     is_cancelled: Callable[[], bool],
+    exchange_baseline: Callable[[str, bytes, Sequence[DocumentRef]], bytes],
 ) -> Outputs:
     """Run a step on its documents and batches."""
     step = item.step
@@ -73,6 +74,8 @@ def run(
             store.spill.put,
             keep,
             is_cancelled,
+            store.fetch,
+            exchange_baseline,
         )
         return _packed(step.component.process_long_list(source), store)
     except StepError as error:

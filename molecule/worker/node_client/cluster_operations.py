@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from molecule.component.contract import KeyAnswer, TableChange
 from molecule.component.queue_clients import CollectedDocument, TakenItems
-from molecule.model.document import Stored
+from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import LimitExceeded, StepError
@@ -48,7 +48,7 @@ class ClusterOperations:
     ) -> None:
         self._assignment = assignment
         self._execution = execution
-        self._token = token
+        self.token = token
         self._environment = environment
         self.sequence = sequence
         self.trace = b""
@@ -60,7 +60,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.UseTable(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 change=change_to_wire(change),
@@ -77,7 +77,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.ClaimKey(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 scope=scope,
@@ -97,7 +97,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.PutItem(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 queue=queue,
@@ -117,7 +117,7 @@ class ClusterOperations:
         def ask(sequence: int) -> Awaitable[w.WordOutcome]:
             body = c.SendSiteEvent(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 **target._asdict(),
@@ -154,7 +154,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.SendNotice(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 notice=notice,
@@ -171,7 +171,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.TakeItems(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 queue=queue,
@@ -200,7 +200,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.CollectDocument(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 step=added.step,
@@ -215,10 +215,12 @@ class ClusterOperations:
 
         return (await self._apply(build_command)).value
 
-    async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
+    async def compare(
+        self, step: str, new_set: bytes, *, effect_key: EffectKey, parts: Sequence[DocumentRef] = ()
+    ) -> bytes:
         """Store a `diff` step's new encoded list, and return its previous complete list.
 
-        The result is empty if there is no previous list.
+        `new_set` may refer to `parts`. The result is empty if there is no previous list.
         """
         try:
             reference = await self._assignment.put(new_set)
@@ -228,11 +230,14 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.CompareSet(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 step=step,
                 set=reference,
+                refers_to=[
+                    c.DocumentRef(digest=one.digest, size_bytes=one.size_bytes) for one in parts
+                ],
             )
             return c.Command(version=1, compare_set=body)
 
@@ -251,7 +256,7 @@ class ClusterOperations:
         async def ask(sequence: int) -> w.WordOutcome:
             request = w.DispatchAsk(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 environment=self._environment,
@@ -285,7 +290,7 @@ class ClusterOperations:
         def build_command(sequence: int) -> c.Command:
             body = c.BeginPart(
                 execution=self._execution,
-                token=self._token,
+                token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
                 step=step,

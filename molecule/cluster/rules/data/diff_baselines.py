@@ -21,6 +21,7 @@ from molecule.cluster.state.execution import (
     ensure_progress,
 )
 from molecule.cluster.state.row_codec import join_row_key
+from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
@@ -47,17 +48,16 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
         if is_bad:
             return Rejected("invalid", {"field": field})
 
-    submitted = StoredSet(Digest(command.set.digest), max(command.set.size_bytes, 0))
+    parts = (DocumentRef(Digest(part.digest), part.size_bytes) for part in command.refers_to)
+    submitted = StoredSet(Digest(command.set.digest), max(command.set.size_bytes, 0), tuple(parts))
     before = state.baselines.get((execution.environment, execution.process, command.step))
     compared = ensure_progress(execution).compared
     former = compared.get(command.step)
     for stored_set in (submitted, before):
         if stored_set is not None:
-            document_refs.add_reference(
-                state, changes, digest=stored_set.digest, size_bytes=stored_set.size_bytes
-            )
+            _add_references(state, stored_set, changes)
     if former is not None:
-        _release(state, former, changes)
+        document_refs.release(state, changes, former.digests)
     compared[command.step] = SetComparison(submitted, before)
     baseline_ref = f"{before.digest} {before.size_bytes}" if before is not None else ""
     return cached_results.cache_result(
@@ -77,16 +77,14 @@ def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
         if execution.state is ExecutionState.COMPLETED:
             name, submitted = (execution.environment, execution.process, step), compared.submitted
             changes.dirty.mark("baselines", join_row_key(name))
-            document_refs.add_reference(
-                state, changes, digest=submitted.digest, size_bytes=submitted.size_bytes
-            )
+            _add_references(state, submitted, changes)
             former = state.baselines.get(name)
             if former is not None:
-                document_refs.release(state, changes, (former.digest,))
+                document_refs.release(state, changes, former.digests)
             state.baselines[name] = submitted
-        _release(state, compared, changes)
+        document_refs.release(state, changes, compared.digests)
 
 
-def _release(state: ClusterState, compared: SetComparison, changes: Changes) -> None:
-    digests = [stored_set.digest for stored_set in compared if stored_set is not None]
-    document_refs.release(state, changes, digests)
+def _add_references(state: ClusterState, stored_set: StoredSet, changes: Changes) -> None:
+    for part in stored_set.references:
+        document_refs.add_reference(state, changes, digest=part.digest, size_bytes=part.size_bytes)

@@ -109,3 +109,18 @@ def test_a_restored_replica_compares_with_the_same() -> None:
     assert replica.execution("e2").progress == machine.state.executions["e2"].progress  # type: ignore[index]  # an ExecutionId
     replica.end("e2", token)
     assert kept(replica) == {"two": 1}
+
+
+def test_the_parts_of_a_long_list_are_kept_as_long_as_its_set() -> None:
+    def parts(*digests):
+        return [wire.DocumentRef(digest=digest, size_bytes=5) for digest in digests]
+
+    replica = Replica()
+    token = replica.start("e1")
+    replica.compare("e1", token, "f", "one", refers_to=parts("a", "b"))
+    replica.end("e1", token)
+    token = replica.start("e2")
+    replica.compare("e2", token, "f", "two", refers_to=parts("b", "c"))
+    assert kept(replica) == {"one": 2, "a": 2, "b": 3, "two": 1, "c": 1}
+    replica.end("e2", token)
+    assert kept(replica) == {"two": 1, "b": 1, "c": 1}

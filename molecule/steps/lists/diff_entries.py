@@ -1,0 +1,119 @@
+"""Store the entries that a `diff` step compares, and find the changes between two lists of them.
+
+The baseline of a short list is one JSON array of `[key, value, compared]`, in list order. The
+baseline of a long list is `{"parts": [[digest, size], …]}`. Each part is a JSON array of `Entry`,
+compressed with Zstandard, and the entries of all parts are in key order.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import chain
+from typing import Any, NamedTuple
+
+import orjson
+
+from molecule.model.document import DocumentRef
+from molecule.model.encoding import lossless_json, payload
+
+Entry = Sequence[Any]
+"""A document's key, its position, and its value and compared part as encoded by `to_text`."""
+KEY, POSITION, VALUE, COMPARED = range(4)
+
+
+class Difference(NamedTuple):
+    """The new and the previous entry of a key, of which at most one is missing."""
+
+    new: Entry | None
+    previous: Entry | None
+
+
+def to_text(value: Any) -> str:
+    """Encode a value for an entry."""
+    return payload.encode_value(value, in_order=True).decode()
+
+
+def encode_part(entries: Sequence[Entry]) -> bytes:
+    """Return the content of one part."""
+    import cramjam
+
+    return bytes(cramjam.zstd.compress(orjson.dumps(entries), 1))
+
+
+def decode_part(content: bytes) -> list[Entry]:
+    """Reverse `encode_part`."""
+    import cramjam
+
+    entries: list[Entry] = orjson.loads(bytes(cramjam.zstd.decompress(content)))
+    return entries
+
+
+def encode_index(parts: Iterable[DocumentRef]) -> bytes:
+    """Return the baseline that consists of these parts."""
+    return orjson.dumps({"parts": [[part.digest, part.size_bytes] for part in parts]})
+
+
+def is_in_parts(baseline: bytes) -> bool:
+    """Return whether the baseline is that of a long list."""
+    return baseline.startswith(b"{")
+
+
+def in_key_order(baseline: bytes, fetch: Callable[[DocumentRef], bytes]) -> Iterator[Entry]:
+    """Yield the entries of a baseline in either format."""
+    if is_in_parts(baseline):
+        parts = (DocumentRef(*part) for part in orjson.loads(baseline)["parts"])
+        return chain.from_iterable(decode_part(fetch(part)) for part in parts)
+    return iter(sorted(numbered(payload.decode_value(baseline) if baseline else ())))
+
+
+def numbered(short_list: Iterable[Sequence[Any]]) -> Iterator[tuple[str, int, str, str]]:
+    """Convert the entries of a short list."""
+    for position, (key, value, compared) in enumerate(short_list):
+        yield key, position, to_text(value), to_text(compared)
+
+
+def differences(
+    new: Iterable[Entry], previous: Iterable[Entry], compared_item: int
+) -> Iterator[Difference]:
+    """Yield the keys that were added, changed or removed. Both lists must be in key order."""
+    remaining = iter(previous)
+    old = next(remaining, None)
+    for entry in new:
+        while old is not None and old[KEY] < entry[KEY]:
+            yield Difference(None, old)
+            old = next(remaining, None)
+        if old is None or old[KEY] != entry[KEY]:
+            yield Difference(entry, None)
+            continue
+        left, right = entry[compared_item], old[compared_item]
+        if left != right and not are_equal(_from_text(left), _from_text(right)):
+            yield Difference(entry, old)
+        old = next(remaining, None)
+    if old is not None:
+        yield from (Difference(None, entry) for entry in chain([old], remaining))
+
+
+def change_of(new: Entry | None, previous: Entry | None) -> dict[str, Any]:
+    """Return the step's output for a difference."""
+    # The baseline of a short list has sorted fields, so `before` always has them.
+    before = previous and payload.decode_value(payload.encode_value(_from_text(previous[VALUE])))
+    if new is None:
+        return change("removed", previous and previous[KEY], None, before)
+    return change("changed" if previous else "added", new[KEY], _from_text(new[VALUE]), before)
+
+
+def change(kind: str, key: Any, value: Any, before: Any) -> dict[str, Any]:
+    """Return one document value of the step's output."""
+    return {"change": kind, "key": key, "value": value, "before": before}
+
+
+def are_equal(left: Any, right: Any) -> bool:
+    """Compare by JSON rules: 2.0 equals 2 but, unlike in Python, true does not equal 1."""
+    if left != right:
+        return False
+    if payload.encode_value(left) == payload.encode_value(right):
+        return True
+    plain, before = lossless_json.normalize(left), lossless_json.normalize(right)
+    return payload.encode_value(plain) == payload.encode_value(before)
+
+
+def _from_text(text: str) -> Any:
+    return payload.decode_value(text.encode())
