@@ -18,6 +18,7 @@ _REASONS: Final = {
     "file": "files have only slow or server tests",
     "fast": "tests belong to the fast suite",
 }
+_UNCLOSED_SOCKETS: Final = "default:unclosed (transport|<socket|<ssl|<StreamWriter):ResourceWarning"
 _LEFT_OUT: Final = pytest.StashKey[dict[str, str]]()
 """The reason for leaving out each test or file."""
 _MODULE_MARKER: Final = re.compile(
@@ -64,6 +65,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_LEFT_OUT] = {}
+    if selected_suite(config) != "fast":
+        # A driver may abandon a socket when a test kills its server. The warning is raised by a
+        # later garbage collection, so as an error it would fail an unrelated test.
+        config.addinivalue_line("filterwarnings", _UNCLOSED_SOCKETS)
     if hasattr(config, "workeroutput"):
         config.workeroutput["left_out"] = config.stash[_LEFT_OUT]
 
