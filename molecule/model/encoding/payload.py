@@ -23,7 +23,6 @@ from molecule.model.naming.ids import Digest, DocumentId
 
 _TAGS = ("$bytes", "$map")
 _BATCH_FIELDS = ("count", "row_bytes", "start", "parent", "first")
-_ENCODED_TAGS = (b'"$bytes"', b'"$map"', b"\\u00")
 
 
 def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -> bytes:
@@ -69,7 +68,7 @@ def _encode(value: Any, option: int) -> bytes:
         pass  # The value contains bytes or an unsupported type.
     else:
         # Fast path: no key looks like a tag, so the value needs no tagging.
-        if not _may_have_tags(plain):
+        if not _has_tag_key(plain):
             return plain
     return lossless_json.dumps(_add_tags(value), option=option)
 
@@ -98,10 +97,12 @@ def stored_parts(payload: bytes) -> list[DocumentRef]:
 
 def _may_have_tags(encoded: bytes) -> bool:
     """Return False if the JSON certainly has no tag key, even in escaped form."""
+    return _has_tag_key(encoded) or (b"\\" in encoded and b"\\u00" in encoded)
+
+
+def _has_tag_key(encoded: bytes) -> bool:
     # Searching for one byte is many times faster than searching for several.
-    if b"$" not in encoded and b"\\" not in encoded:
-        return False
-    return any(tag in encoded for tag in _ENCODED_TAGS)
+    return b"$" in encoded and (b'"$bytes"' in encoded or b'"$map"' in encoded)
 
 
 def _add_tags(value: Any) -> Any:
