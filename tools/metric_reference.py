@@ -8,8 +8,8 @@ from prometheus_client import CollectorRegistry
 
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
-from molecule.telemetry.metric_alias import MetricAlias
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.metric_alias import MetricAlias
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from tools.markdown_format import code_list, table
 
 _LEADER_SUFFIX: Final = re.compile(r"[;.] \w+ (?:only )?by the leader(?: only)?\.$")

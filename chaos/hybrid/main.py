@@ -24,7 +24,7 @@ from chaos.hybrid.run import execute
 from chaos.runner import clocks, killed_run_cleanup
 from chaos.runner.main import BY_SIGNAL, INCONCLUSIVE, VIOLATED, name_list_parser, print_line
 from chaos.runner.run import fresh_seed
-from molecule.demo.interrupts import InterruptHandler
+from molecule.cli.local.interrupts import InterruptHandler
 
 _VIOLATIONS_SHOWN: Final = 30
 

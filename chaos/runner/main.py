@@ -41,7 +41,7 @@ from molecule.chaos.checks.result import CheckResult
 from molecule.chaos.history.files import write_history
 from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import Word
-from molecule.demo.interrupts import InterruptHandler
+from molecule.cli.local.interrupts import InterruptHandler
 
 VIOLATED: Final = 1
 WRONG_USAGE: Final = 2

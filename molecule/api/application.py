@@ -69,10 +69,7 @@ from molecule.api.middleware.site_header import SiteHeaderMiddleware
 from molecule.api.routes import (
     alerts,
     approvals,
-    backups,
     bulk_changes_maintenance,
-    certificates,
-    cluster,
     connections,
     credentials,
     dead_letters,
@@ -84,19 +81,24 @@ from molecule.api.routes import (
     in_doubt_requests,
     loads,
     manual,
-    membership,
     monitoring,
-    node_diagnostics,
-    nodes,
     notification_routes,
     processes,
     queues,
-    retention,
     signals,
     tables,
     triggers,
+)
+from molecule.api.routes.cluster import (
+    backups,
+    certificates,
+    membership,
+    node_diagnostics,
+    nodes,
+    retention,
     upgrades,
 )
+from molecule.api.routes.cluster import status as cluster
 from molecule.api.routes.submission_endpoints import SubmissionEndpoints
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError

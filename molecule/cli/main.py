@@ -30,7 +30,7 @@ _FORMAT_FLAGS: Final = ("--json", "--yaml")
 _COMMANDS: Final = (
     (
         "demo",
-        "molecule.cli.chaos.demo_command:demo",
+        "molecule.demo.command:demo",
         (
             "Run a failover demo on a local cluster.\n\n"
             "The demo breaks nodes while executions are running, then checks that every "
@@ -77,7 +77,7 @@ _COMMANDS: Final = (
     ),
     (
         "import",
-        "molecule.cli.boomi.command:app",
+        "molecule.cli.authoring.boomi_import:app",
         "Translate another product's integrations into process files.",
         _LOCAL,
     ),
@@ -284,7 +284,7 @@ _COMMANDS: Final = (
     ),
     (
         "chaos",
-        "molecule.cli.chaos.commands:app",
+        "molecule.chaos.command_line.commands:app",
         "Inject faults and check the cluster's guarantees.",
         _CLUSTER,
     ),

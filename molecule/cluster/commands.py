@@ -67,7 +67,7 @@ from molecule.cluster.rules.reporting import audit_log, notification_outbox
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected, StopNode
 from molecule.cluster.state.entry_changes import Alarm, Changes
-from molecule.cluster.state.operator_controls import ChangeRecord
+from molecule.cluster.state.records.operator_controls import ChangeRecord
 from molecule.wire.v1 import commands_pb2 as wire
 
 VERSION: Final = 1

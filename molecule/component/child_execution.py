@@ -9,8 +9,8 @@ can read it.
 
 from typing import Any, Final, Protocol
 
+from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import CallContext, Request, StepContext
-from molecule.component.dispatch_client import ExecutionStarted
 from molecule.component.spec import Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect

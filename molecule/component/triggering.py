@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
-from molecule.component.queue_clients import QueuedItem
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId

@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Table
-from molecule.component.formats.xml_schema import XmlSchema
+from molecule.component.formats.xml.schema import XmlSchema
 from molecule.component.imported_api import IMPORTED_CONNECTORS
 from molecule.component.registry import Registry
 from molecule.config import Limits

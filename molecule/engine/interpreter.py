@@ -12,7 +12,7 @@ from collections import deque
 from typing import assert_never
 
 from molecule.component.child_execution import PART
-from molecule.component.dispatch_client import ExecutionStarted as Began
+from molecule.component.clients.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.batches import local_steps, progress

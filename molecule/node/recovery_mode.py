@@ -26,7 +26,7 @@ from molecule.node.access.request_guard import RequestGuard
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
-from molecule.node.queries.completion_waiter import CompletionWaiter
+from molecule.node.queries.executions.completion_waiter import CompletionWaiter
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
@@ -35,7 +35,7 @@ from molecule.node.wiring.startup import LaunchParameters, OpenedData
 from molecule.raft.runtime.data_directory import CURRENT
 from molecule.rpc.local.frames import GATEWAY_SERVICE
 from molecule.rpc.local.server import LocalServer
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p
 

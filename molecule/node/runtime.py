@@ -75,7 +75,7 @@ from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import otlp
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w

@@ -40,7 +40,7 @@ from molecule.node.workers.streams import WorkerStreams
 from molecule.rpc.local.frames import WORKER_SERVICE
 from molecule.rpc.local.server import LocalServer
 from molecule.rpc.peer_channels import PeerChannels
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 

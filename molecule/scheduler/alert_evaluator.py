@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from molecule.cluster.state.alert import FIRING, TEST, AlertInstance
+from molecule.cluster.state.records.alert import FIRING, TEST, AlertInstance
 from molecule.model.alerting import alert_catalog
 from molecule.model.alerting.alert_catalog import ALERTS, Alert
 from molecule.model.alerting.conditions import (

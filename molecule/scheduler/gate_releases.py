@@ -13,7 +13,7 @@ from itertools import islice
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.connection import Connection
+from molecule.cluster.state.records.connection import Connection
 from molecule.config import Limits
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.notification import PendingNotification
+from molecule.cluster.state.records.notification import PendingNotification
 from molecule.cluster.views import display_text
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification

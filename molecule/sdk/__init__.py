@@ -4,6 +4,7 @@ Import everything from here, because the modules behind these names may move. Th
 `molecule.sdk.testing`, and the guide is `docs/connectors.md`.
 """
 
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -20,7 +21,6 @@ from molecule.component.contract import (
     StepContext,
     Table,
 )
-from molecule.component.queue_clients import QueuedItem
 from molecule.component.registry import connector, operation, step, trigger
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec

@@ -76,6 +76,6 @@ def test_discovery_and_the_sdk_import_no_optional_library_and_no_test_runner() -
         "import sys, molecule.sdk.testing as kit; kit.installed_components(); print(*sys.modules)"
     )
     loaded = set(subprocess.check_output((sys.executable, "-c", script), text=True).split())
-    assert "molecule.connectors.sql.dialects.sqlserver" in loaded
+    assert "molecule.connectors.sql.dialects.sqlserver.dialect" in loaded
     optional = {module for extra in EXTRAS.values() for module in extra.modules}
     assert loaded & {*optional, "pamqp", "paho", "pymysql", "pytest"} == set()

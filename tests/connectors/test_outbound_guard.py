@@ -11,7 +11,7 @@ from aiohttp.test_utils import TestServer as Server
 from molecule.component.contract import CallContext
 from molecule.component.registry import Component, discover
 from molecule.config import Limits
-from molecule.connectors.sql.dialects._sqlite_connection import SqliteFile
+from molecule.connectors.sql.dialects.sqlite._connection import SqliteFile
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection

@@ -3,7 +3,7 @@
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql.dialects import mysql
+from molecule.connectors.sql.dialects.mysql import dialect as mysql
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.exact_number import ExactNumber
 from tests.components.trigger_fakes import Cluster, Context, Idle

@@ -4,13 +4,13 @@ from collections.abc import Mapping
 
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
-from molecule.telemetry import worker_metric_definitions
-from molecule.telemetry.cluster_metrics import ClusterGauges
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.label_cardinality import Labels
-from molecule.telemetry.metric_buffer import MetricBuffer
-from molecule.telemetry.node_metrics import NodeMetrics
-from molecule.telemetry.trigger_metrics import TriggerSample
+from molecule.telemetry.metrics import worker_metric_definitions
+from molecule.telemetry.metrics.cluster_metrics import ClusterGauges
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.label_cardinality import Labels
+from molecule.telemetry.metrics.metric_buffer import MetricBuffer
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.trigger_metrics import TriggerSample
 from molecule.wire.v1 import worker_pb2 as w
 
 PROCESS = "orders"

@@ -17,8 +17,8 @@ from typing import Final
 import pytest
 
 from molecule.cli.client.polling import PollTimeout
+from molecule.cli.local.interrupts import InterruptHandler
 from molecule.cli.local.local_cluster import LocalClusterError
-from molecule.demo.interrupts import InterruptHandler
 from tests.cluster.cluster import Cluster
 from tests.patterns import (
     crm_to_erp,

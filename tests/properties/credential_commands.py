@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.setup_commands import ENVIRONMENT
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

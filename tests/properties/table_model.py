@@ -4,7 +4,7 @@ from typing import Any
 
 from molecule.cluster.rules.data import key_claims
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.key_table import TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.model_records import Run

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.key_table import TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.engine.protocol.instructions import Instruction, StartTimer
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.entry_changes import EntryResult
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.engine.protocol.instructions import Instruction
 from molecule.model.encoding import payload
 from molecule.model.runtime.execution_states import ExecutionState

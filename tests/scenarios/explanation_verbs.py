@@ -3,7 +3,7 @@
 from typing import Any
 
 from molecule.cluster.views import core_views
-from molecule.scheduler import execution_explanation, wait_causes
+from molecule.scheduler.explanations import execution_explanation, wait_causes
 from tests.scenarios.process_verbs import ProcessVerbs
 from tests.scenarios.script import Command
 

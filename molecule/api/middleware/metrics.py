@@ -12,9 +12,10 @@ from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from molecule.api.http import event_streams, tracing
-from molecule.telemetry import exposition, logs
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.os_metrics import OsMetrics, RestartCollector
+from molecule.telemetry import logs
+from molecule.telemetry.metrics import exposition
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.os_metrics import OsMetrics, RestartCollector
 from molecule.telemetry.span_recorder import SpanRecorder
 
 _API: Final = "/api/v1/"

@@ -18,8 +18,8 @@ from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.schemas.responses import Alive, Readiness
 from molecule.model import operations
 from molecule.model.errors import MoleculeError
-from molecule.telemetry import exposition
-from molecule.telemetry.exposition import MetricsFormat
+from molecule.telemetry.metrics import exposition
+from molecule.telemetry.metrics.exposition import MetricsFormat
 
 _METRICS_RESPONSE: Final[dict[int | str, dict[str, Any]]] = {
     200: {

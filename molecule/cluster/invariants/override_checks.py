@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from molecule.cluster.handlers.administration import bulk_commands
-from molecule.cluster.state import operator_controls
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records import operator_controls
 
 
 def violations(state: ClusterState) -> Iterator[str]:

@@ -7,7 +7,7 @@ from molecule.cluster.lifecycle import subscriptions
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.queue_item import ItemKey, ItemQueue
+from molecule.cluster.state.records.queue_item import ItemKey, ItemQueue
 
 
 def violations(state: ClusterState) -> Iterator[str]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.quota import Usage
+from molecule.cluster.state.records.quota import Usage
 from molecule.model.runtime.execution_states import ExecutionState
 
 

@@ -17,7 +17,7 @@ from molecule.cluster.rules.executions import data_loss_window, step_records
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Subscription
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.model.naming import part_ids, queue_names
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import TERMINAL

@@ -12,7 +12,6 @@ from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import (
     AwaitedSignal,
@@ -21,6 +20,7 @@ from molecule.cluster.state.execution import (
     Progress,
     Signal,
 )
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.encoding import payload
 from molecule.model.naming import completion_signals, part_ids
 from molecule.model.naming.ids import ExecutionId, SignalId

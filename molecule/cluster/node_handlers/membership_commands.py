@@ -14,7 +14,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.node_admission import Admission, JoinToken
+from molecule.cluster.state.records.node_admission import Admission, JoinToken
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire

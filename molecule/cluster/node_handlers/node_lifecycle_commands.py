@@ -25,7 +25,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, WorkerCrash
-from molecule.cluster.state.upgrade import Upgrade
+from molecule.cluster.state.records.upgrade import Upgrade
 from molecule.model.naming.ids import Epoch, ExecutionId, Incarnation, NodeId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -23,8 +23,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment, Deplo
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX, clamp_duration, clamp_instant
-from molecule.cluster.state.restore_records import (
+from molecule.cluster.state.records.restore import (
     NOT_ARCHIVED,
     ArchivedRange,
     Backup,
@@ -32,6 +31,7 @@ from molecule.cluster.state.restore_records import (
     RestoreHold,
     VerifyPeriod,
 )
+from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.naming.ids import Epoch, Incarnation, ProcessName, Token
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.records.listener import Listener
 from molecule.model.naming import http_path
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

@@ -1,8 +1,8 @@
 """Encode and decode the snapshot rows of access records."""
 
 from molecule.cluster.state import row_codec
-from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.access import AccessRecord
 from molecule.wire.v1 import state_pb2
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from molecule.cluster.state.alert import Acknowledgement, AlertInstance, Silence
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.alert import Acknowledgement, AlertInstance, Silence
 from molecule.wire.v1 import state_pb2
 
 

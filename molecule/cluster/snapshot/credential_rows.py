@@ -2,7 +2,7 @@
 
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.credential import Credential, CredentialName, SharedTokens
+from molecule.cluster.state.records.credential import Credential, CredentialName, SharedTokens
 from molecule.wire.v1 import commands_pb2, state_pb2
 
 

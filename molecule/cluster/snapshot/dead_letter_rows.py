@@ -2,8 +2,8 @@
 
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.concurrency_key import HeldFor, KeyHold, KeyName
-from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.cluster.state.records.concurrency_key import HeldFor, KeyHold, KeyName
+from molecule.cluster.state.records.dead_letter import DeadLetterRecord
 from molecule.model.naming.ids import Digest, ExecutionId, LetterId, ProcessName
 from molecule.wire.v1 import state_pb2
 

@@ -4,8 +4,8 @@ from dataclasses import asdict
 
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.snapshot import override_rows
-from molecule.cluster.state import restore_records
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, FormerVersion, Pause
+from molecule.cluster.state.records import restore as restore_records
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import state_pb2
 

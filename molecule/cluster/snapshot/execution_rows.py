@@ -19,7 +19,7 @@ from molecule.cluster.state.execution import (
     Signal,
     WorkerCrash,
 )
-from molecule.cluster.state.queue_item import ItemKey
+from molecule.cluster.state.records.queue_item import ItemKey
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
     EffectKey,

@@ -1,7 +1,7 @@
 """Encode and decode the snapshot rows of failover reports, preserving their order."""
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.failover_report import FailoverReport, MovedExecution
+from molecule.cluster.state.records.failover_report import FailoverReport, MovedExecution
 from molecule.model.naming.ids import Epoch, ExecutionId, Incarnation, NodeId, Token
 from molecule.wire.v1 import state_pb2
 

@@ -6,7 +6,7 @@ Loading a row also updates its indexes.
 from molecule.cluster.rules.data import key_claims, key_table_changes
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.key_table import Claim, KeyRow, TableName
+from molecule.cluster.state.records.key_table import Claim, KeyRow, TableName
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import state_pb2
 

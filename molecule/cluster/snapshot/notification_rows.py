@@ -5,7 +5,7 @@ from molecule.cluster.rules.reporting.notification_codec import (
     encode_notification,
 )
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.notification import PendingNotification, RouteDelivery
+from molecule.cluster.state.records.notification import PendingNotification, RouteDelivery
 from molecule.wire.v1 import state_pb2
 
 

@@ -10,15 +10,15 @@ from typing import Final
 from molecule.cluster.handlers.administration.bulk_commands import ITEMS_PER_ROW
 from molecule.cluster.snapshot import notification_rows
 from molecule.cluster.state.cluster_state import ClusterState, Pause
-from molecule.cluster.state.connection import Override
-from molecule.cluster.state.operator_controls import (
+from molecule.cluster.state.records.connection import Override
+from molecule.cluster.state.records.operator_controls import (
     BulkAction,
     ChangeRecord,
     LogLevel,
     Maintenance,
     TriggerOrder,
 )
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.row_codec import join_row_key, split_row_key
 from molecule.model.naming.ids import GroupId, ProcessName
 from molecule.wire.v1 import commands_pb2, state_pb2

@@ -3,8 +3,8 @@
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.state import collection_timers, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.collection import Collection
-from molecule.cluster.state.queue_item import Item, ItemQueue, QueueName
+from molecule.cluster.state.records.collection import Collection
+from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.model.naming.ids import ExecutionId, ProcessName, VersionId
 from molecule.wire.v1 import state_pb2
 

@@ -30,7 +30,7 @@ from molecule.cluster.snapshot import (
     queue_rows,
     straggler_rows,
 )
-from molecule.cluster.state import replicated_limits, restore_records, row_codec
+from molecule.cluster.state import replicated_limits, row_codec
 from molecule.cluster.state.cluster_state import (
     RULES_VERSION,
     ClusterState,
@@ -40,11 +40,12 @@ from molecule.cluster.state.cluster_state import (
     TriggerAssignment,
     Version,
 )
-from molecule.cluster.state.connection import Connection, Override
 from molecule.cluster.state.entry_changes import Row
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.node_admission import Admission, JoinToken
-from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
+from molecule.cluster.state.records import restore
+from molecule.cluster.state.records.connection import Connection, Override
+from molecule.cluster.state.records.node_admission import Admission, JoinToken
+from molecule.cluster.state.records.retained_documents import DocumentUse, RetainedExecution
 from molecule.model.errors import DamagedData
 from molecule.model.naming.idempotency_keys import BatchItem
 from molecule.model.naming.ids import (
@@ -106,9 +107,9 @@ def _load_header(state: ClusterState, _key: str, value: bytes) -> None:
     state.serial_last = row.serial_last
     state.letters_purged_index = row.letters_purged_index
     state.credentials_version = row.credentials_version
-    state.generation = restore_records.generation_from_row(row)
-    state.backup = restore_records.backup_from_row(row)
-    state.archived = restore_records.archived_from_row(row)
+    state.generation = restore.generation_from_row(row)
+    state.backup = restore.backup_from_row(row)
+    state.archived = restore.archived_from_row(row)
     state.totals.update((counted.name, counted.count) for counted in row.totals)
     state.counts.update((_S(counted.name), counted.count) for counted in row.ended_counts)
     state.horizons.update((RetentionClass(cutoff.name), cutoff.count) for cutoff in row.horizons)

@@ -27,9 +27,10 @@ from molecule.cluster.snapshot import (
     queue_rows,
     straggler_rows,
 )
-from molecule.cluster.state import restore_records, row_codec
+from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Row
+from molecule.cluster.state.records import restore
 from molecule.cluster.state.replicated_limits import NAMES
 from molecule.model.naming.ids import Digest, ExecutionId, GroupId, NodeId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import TERMINAL
@@ -100,9 +101,9 @@ def _encode_header(state: ClusterState, _key: str = "") -> bytes:
         incarnation_last=state.incarnation_last,
         serial_last=state.serial_last,
         letters_purged_index=state.letters_purged_index,
-        generation=restore_records.generation_row(state.generation),
-        backup=restore_records.backup_row(state.backup),
-        archived=restore_records.archived_row(state.archived),
+        generation=restore.generation_row(state.generation),
+        backup=restore.backup_row(state.backup),
+        archived=restore.archived_row(state.archived),
         credentials_version=state.credentials_version,
         totals=[
             state_pb2.Counted(name=name, count=count)

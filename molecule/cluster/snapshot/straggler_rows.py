@@ -2,9 +2,9 @@
 
 from molecule.cluster.rules.executions import leftovers, stragglers
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.concurrency_key import KeyName, Straggler
-from molecule.cluster.state.leftovers import Leftovers
-from molecule.cluster.state.queue_item import ItemKey
+from molecule.cluster.state.records.concurrency_key import KeyName, Straggler
+from molecule.cluster.state.records.leftovers import Leftovers
+from molecule.cluster.state.records.queue_item import ItemKey
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName, Token
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

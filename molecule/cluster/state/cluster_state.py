@@ -9,13 +9,6 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from molecule.cluster.state.access_record import SITES_ONLY_KIND, AccessRecords
-from molecule.cluster.state.alert import Alerts
-from molecule.cluster.state.collection import Collection
-from molecule.cluster.state.concurrency_key import KeyHold, KeyName, Straggler
-from molecule.cluster.state.connection import Connection
-from molecule.cluster.state.credential import Credential, CredentialName
-from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.cluster.state.due_times import DueTimes
 from molecule.cluster.state.execution import (
     NO_EPOCH,
@@ -27,16 +20,22 @@ from molecule.cluster.state.execution import (
     PayloadSummary,
     StoredSet,
 )
-from molecule.cluster.state.failover_report import FailoverReport
-from molecule.cluster.state.key_table import Claim, KeyTable, TableName
-from molecule.cluster.state.leftovers import Leftovers
-from molecule.cluster.state.listener import Listener
-from molecule.cluster.state.node_admission import Admission, JoinToken
-from molecule.cluster.state.operator_controls import OperatorControls
-from molecule.cluster.state.queue_item import ItemKey, ItemQueue, QueueName
-from molecule.cluster.state.quota import Usage
-from molecule.cluster.state.replicated_limits import Bounds
-from molecule.cluster.state.restore_records import (
+from molecule.cluster.state.records.access import SITES_ONLY_KIND, AccessRecords
+from molecule.cluster.state.records.alert import Alerts
+from molecule.cluster.state.records.collection import Collection
+from molecule.cluster.state.records.concurrency_key import KeyHold, KeyName, Straggler
+from molecule.cluster.state.records.connection import Connection
+from molecule.cluster.state.records.credential import Credential, CredentialName
+from molecule.cluster.state.records.dead_letter import DeadLetterRecord
+from molecule.cluster.state.records.failover_report import FailoverReport
+from molecule.cluster.state.records.key_table import Claim, KeyTable, TableName
+from molecule.cluster.state.records.leftovers import Leftovers
+from molecule.cluster.state.records.listener import Listener
+from molecule.cluster.state.records.node_admission import Admission, JoinToken
+from molecule.cluster.state.records.operator_controls import OperatorControls
+from molecule.cluster.state.records.queue_item import ItemKey, ItemQueue, QueueName
+from molecule.cluster.state.records.quota import Usage
+from molecule.cluster.state.records.restore import (
     FIRST_GENERATION,
     NO_BACKUP,
     NOT_ARCHIVED,
@@ -46,8 +45,9 @@ from molecule.cluster.state.restore_records import (
     RestoreHold,
     VerifyPeriod,
 )
-from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
-from molecule.cluster.state.upgrade import Upgrade
+from molecule.cluster.state.records.retained_documents import DocumentUse, RetainedExecution
+from molecule.cluster.state.records.upgrade import Upgrade
+from molecule.cluster.state.replicated_limits import Bounds
 from molecule.model.alerting.deadline import Breaches, Deadline
 from molecule.model.encoding.audit_chain import AuditChain
 from molecule.model.naming.idempotency_keys import BatchItem

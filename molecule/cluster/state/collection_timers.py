@@ -7,8 +7,8 @@ from bisect import bisect_left, insort
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.collection import Collection
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.collection import Collection
+from molecule.cluster.state.records.queue_item import QueueName
 
 PREFIX: Final = "collect:"
 """Prefix of the queues that hold collected documents. No user-named queue starts with it."""

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from molecule.cluster.state.queue_item import ItemKey
+from molecule.cluster.state.records.queue_item import ItemKey
 from molecule.model.document import DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (

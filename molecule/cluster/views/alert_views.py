@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.cluster.state.alert import AlertInstance, Silence
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.alert import AlertInstance, Silence
 from molecule.model.alerting.alert_catalog import ALERTS, render_text
 
 View = Mapping[str, Any]

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from molecule.cluster.rules.scheduling import connection_gates, rate_limiter
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.connection import Connection
+from molecule.cluster.state.records.connection import Connection
 
 _WAITING_LISTED_MAX: Final = 100
 """Number of waiting executions to list, in the order they will be admitted."""

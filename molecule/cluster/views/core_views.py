@@ -13,7 +13,7 @@ from typing import Any
 from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node
 from molecule.cluster.state.execution import EndedExecution
-from molecule.cluster.state.failover_report import FailoverReport
+from molecule.cluster.state.records.failover_report import FailoverReport
 from molecule.cluster.views import override_views
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.credential import Credential, CredentialName
+from molecule.cluster.state.records.credential import Credential, CredentialName
 from molecule.cluster.views import outbound_views
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.key_table import KeyRow, KeyTable, TableName
+from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
 from molecule.model.encoding import lossless_json
 
 View = Mapping[str, Any]

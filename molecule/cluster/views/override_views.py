@@ -5,10 +5,10 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from molecule.cluster.state import operator_controls
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.connection import Override
-from molecule.cluster.state.operator_controls import BulkAction, ChangeRecord
+from molecule.cluster.state.records import operator_controls
+from molecule.cluster.state.records.connection import Override
+from molecule.cluster.state.records.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import display_text
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime import bulk_actions as actions

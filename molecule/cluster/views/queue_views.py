@@ -5,7 +5,7 @@ from itertools import islice
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.queue_item import Item, ItemQueue, QueueName
+from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.cluster.views import override_views
 from molecule.model.encoding import lossless_json
 

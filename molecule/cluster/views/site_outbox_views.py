@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from molecule.cluster.rules.data import site_streams
 from molecule.cluster.rules.data.site_streams import Outbox
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.queue_item import ItemQueue
+from molecule.cluster.state.records.queue_item import ItemQueue
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,10 +10,10 @@ from typing import Any, Final
 from molecule.component.formats.delimited.layout import CsvLayout, csv_layout
 from molecule.component.formats.edi.layout import EdiLayout, edi_layout
 from molecule.component.formats.edi.standards import STANDARDS
-from molecule.component.formats.excel_layout import ExcelLayout, excel_layout
+from molecule.component.formats.excel.layout import ExcelLayout, excel_layout
 from molecule.component.formats.hl7.layout import Hl7Layout, hl7_layout
 from molecule.component.formats.settings_reader import SettingsReader
-from molecule.component.formats.xml_layout import XmlLayout, xml_layout
+from molecule.component.formats.xml.layout import XmlLayout, xml_layout
 from molecule.component.sql_columns import TYPES
 from molecule.model.errors import InvalidConfig
 

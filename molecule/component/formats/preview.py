@@ -15,7 +15,7 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
-from molecule.component.formats.xml_reading import detect_record
+from molecule.component.formats.xml.reading import detect_record
 from molecule.component.formats.zip_archives import zip_members
 
 _RECORD_BYTES_MAX: Final = 1024 * 1024

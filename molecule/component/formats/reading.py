@@ -17,7 +17,7 @@ from molecule.component.formats.delimited.blocks import LineBuffer
 from molecule.component.formats.delimited.reading import csv_records
 from molecule.component.formats.delimited.rows import LOOKAHEAD_BYTES
 from molecule.component.formats.edi.reading import edi_records
-from molecule.component.formats.excel_reading import excel_records
+from molecule.component.formats.excel.reading import excel_records
 from molecule.component.formats.fixed_width import fixed_width_records
 from molecule.component.formats.hl7.reading import hl7_records
 from molecule.component.formats.layouts import (
@@ -50,7 +50,7 @@ from molecule.component.formats.text_input import (
     select_charset,
     transcode_to_utf8,
 )
-from molecule.component.formats.xml_reading import xml_records
+from molecule.component.formats.xml.reading import xml_records
 from molecule.component.formats.zip_archives import zip_records
 from molecule.model.encoding import lossless_json
 

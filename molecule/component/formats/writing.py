@@ -12,7 +12,7 @@ import orjson
 
 from molecule.component.formats.delimited.writing import format_csv
 from molecule.component.formats.edi.writing import format_edi
-from molecule.component.formats.excel_writing import write_excel
+from molecule.component.formats.excel.writing import write_excel
 from molecule.component.formats.fixed_width import format_fixed_width
 from molecule.component.formats.hl7.writing import hl7_bytes
 from molecule.component.formats.layouts import (
@@ -26,7 +26,7 @@ from molecule.component.formats.layouts import (
     XmlLayout,
 )
 from molecule.component.formats.writers.parquet import write_parquet
-from molecule.component.formats.xml_writing import format_xml
+from molecule.component.formats.xml.writing import format_xml
 from molecule.expression.expression import data_error
 from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json

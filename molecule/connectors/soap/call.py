@@ -6,8 +6,8 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.xml_documents import InvalidXml, decode_xml, parse_xml
-from molecule.component.formats.xml_names import import_etree
+from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
+from molecule.component.formats.xml.names import import_etree
 from molecule.component.imported_api import Api, ApiOperation
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import status_error

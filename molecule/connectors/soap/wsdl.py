@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.component.formats.xml_documents import InvalidXml, parse_xml
+from molecule.component.formats.xml.documents import InvalidXml, parse_xml
 from molecule.connectors.soap.wsdl_documents import WSDL
 from molecule.connectors.soap.xsd.model import (
     XS,

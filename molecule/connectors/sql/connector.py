@@ -31,11 +31,11 @@ from molecule.connectors.sql.dialects.base import (
     check_columns,
     transient_error,
 )
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.oracle import Oracle
-from molecule.connectors.sql.dialects.postgresql import Postgresql
-from molecule.connectors.sql.dialects.sqlite import Sqlite
-from molecule.connectors.sql.dialects.sqlserver import SqlServer
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.oracle.dialect import Oracle
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
+from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.unreachable import unreachable

@@ -19,8 +19,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connectors.sql.dialects.base import Dialect, check_identifier
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.mysql_values import to_utc
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.mysql.values import to_utc
 from molecule.connectors.sql.statement import Statement
 from molecule.definition.syntax import durations
 from molecule.model.effect import ErrorClass

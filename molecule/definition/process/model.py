@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.listener_protocols import ListenerSettings
-from molecule.component.queue_clients import EndSubscription
 from molecule.component.spec import Spec
 from molecule.expression.expression import Expression, Expressions
 from molecule.model.alerting.deadline import Deadline

@@ -5,8 +5,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListeningTrigger
-from molecule.component.queue_clients import EndSubscription
 from molecule.component.registry import Registry
 from molecule.component.spec import Spec, former_names
 from molecule.config import Limits

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Connector, Table
 from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
-from molecule.component.queue_clients import EndSubscription
 from molecule.component.registry import Component
 from molecule.component.spec import FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, Stamp

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.formats import xml_schema
+from molecule.component.formats.xml import schema as xml_schema
 from molecule.component.json_schema import Schema
 from molecule.component.sort_key import KINDS, ORDERS, SortKey
 from molecule.component.spec import Field, FieldKind

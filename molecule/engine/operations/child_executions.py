@@ -12,7 +12,7 @@ from collections.abc import Sequence as SequenceOf
 from itertools import islice
 from typing import Any, Final
 
-from molecule.component.dispatch_client import ExecutionStarted
+from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes, stored_quotes
 from molecule.engine.flow.missing_documents import mark_missing

@@ -12,10 +12,10 @@ Invariant: a `once` request is sent again only if it is known not to have happen
 
 from dataclasses import replace
 
+from molecule.component.clients.dispatch_client import ExecutionStarted
+from molecule.component.clients.queue_clients import TakenItems
 from molecule.component.contract import Request
-from molecule.component.dispatch_client import ExecutionStarted
 from molecule.component.paging import page_key
-from molecule.component.queue_clients import TakenItems
 from molecule.engine.batches import progress, writes
 from molecule.engine.flow import (
     compensation,

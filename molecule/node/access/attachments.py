@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.state.access_record import SITES_ONLY_KIND
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.access import SITES_ONLY_KIND
 from molecule.model.errors import Conflict
 from molecule.model.hybrid.methods import HUB
 from molecule.node.access.record_store import RecordKind

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from molecule.cluster.state.operator_controls import ChangeRecord
+from molecule.cluster.state.records.operator_controls import ChangeRecord
 from molecule.node.access import visibility
 
 _INFRASTRUCTURE_KINDS: Final = frozenset(

@@ -15,7 +15,7 @@ from typing import Final
 from molecule.cluster.node_handlers.membership_commands import is_removed
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import assigned_work, credential_views
 from molecule.cluster.views.assigned_work import Work
 from molecule.model.errors import Forbidden, NotFound, StaleToken

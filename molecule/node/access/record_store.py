@@ -8,8 +8,8 @@ from typing import Any, Generic, TypeVar
 from pydantic import TypeAdapter
 
 from molecule.access.policy import Actor
-from molecule.cluster.state.access_record import AccessRecord, AccessRecords
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.access import AccessRecord, AccessRecords
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c

@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.access.grants import CLUSTER, Resource
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import bulk_actions
 from molecule.storage.state_store import StateStore

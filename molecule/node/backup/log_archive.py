@@ -16,7 +16,7 @@ import structlog
 from molecule import __version__
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.operator_controls import RULES
+from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming.ids import Digest
@@ -28,7 +28,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.raft.model.outbox import Committed
 from molecule.raft.persistence.archive_buffer import ArchiveBuffer
-from molecule.telemetry.backup_metrics import BackupMetrics
+from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()

@@ -22,7 +22,7 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.operator_controls import RULES
+from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import NodeConfig
 from molecule.model.errors import (
     Conflict,
@@ -45,7 +45,7 @@ from molecule.storage.document_store import DocumentStore
 from molecule.storage.row_types import Mark
 from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.backup_metrics import BackupMetrics
+from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.vault.master_keys import MasterKey
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -35,8 +35,8 @@ from molecule.rpc.certificate_status import InstalledCertificate
 from molecule.rpc.identity import Identity
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
-from molecule.telemetry.certificate_metrics import CertificateMetrics
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import certificates_pb2 as k
 from molecule.wire.v1.certificates_pb2_grpc import CertificatesStub
 

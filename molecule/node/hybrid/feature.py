@@ -20,7 +20,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.node.submission.submitter import AskWorker
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
 
 Loop = Callable[[], Coroutine[Any, Any, None]]

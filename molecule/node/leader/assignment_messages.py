@@ -12,8 +12,8 @@ from molecule.cluster.rules.data.document_refs import signal_slot
 from molecule.cluster.rules.executions import child_executions
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, TriggerAssignment
-from molecule.cluster.state.concurrency_key import Straggler
 from molecule.cluster.state.execution import Execution, Intent, Signal
+from molecule.cluster.state.records.concurrency_key import Straggler
 from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.storage.row_types import PayloadRow

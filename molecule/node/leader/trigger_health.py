@@ -13,7 +13,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import GroupId, NodeId
 from molecule.model.runtime import trigger_offsets
-from molecule.telemetry.trigger_metrics import TriggerSample
+from molecule.telemetry.metrics.trigger_metrics import TriggerSample
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -16,9 +16,9 @@ from prometheus_client import CollectorRegistry
 
 from molecule.cluster.commands import VERSION
 from molecule.cluster.handlers.administration import alert_commands
-from molecule.cluster.state.alert import AlertInstance
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.operator_controls import RULES
+from molecule.cluster.state.records.alert import AlertInstance
+from molecule.cluster.state.records.operator_controls import RULES
 from molecule.model.alerting.alert_catalog import ALERTS, render_text
 from molecule.model.alerting.conditions import required_metrics
 from molecule.model.alerting.notifications import Notification

@@ -22,9 +22,9 @@ from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionSta
 from molecule.node.clocks import aligned_timers
 from molecule.node.leader import trigger_health
 from molecule.raft.model.configuration import Configuration
-from molecule.telemetry.cluster_metrics import ClusterGauges
-from molecule.telemetry.label_cardinality import Labels
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.cluster_metrics import ClusterGauges
+from molecule.telemetry.metrics.label_cardinality import Labels
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 
 _GAP_SHOWN_MS: Final = 86_400_000

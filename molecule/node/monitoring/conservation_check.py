@@ -13,7 +13,7 @@ import structlog
 from molecule.cluster.views import core_views
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication.replica import Replica
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 
 _log = structlog.get_logger()
 _EVERY_S: Final = 5.0

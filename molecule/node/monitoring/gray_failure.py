@@ -25,7 +25,7 @@ from molecule.scheduler.gray_failure_watchdog import (
     VoterStatus,
     Watchdog,
 )
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()

@@ -19,7 +19,7 @@ from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.membership.witness import RaftGroup
 from molecule.scheduler import succession
 from molecule.scheduler.node_health import Cause, NodeHealth
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 
 _log = structlog.get_logger()
 _EVERY_S: Final = 1.0

@@ -22,7 +22,7 @@ from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSamp
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.raft.runtime.driver import RaftDriver
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -20,10 +20,11 @@ from molecule.model.runtime.reason_codes import OWNER_LOST
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.replication.replica import Replica
-from molecule.telemetry import logs, worker_metric_definitions
+from molecule.telemetry import logs
 from molecule.telemetry.cpu_wait import CpuWaitCounter
-from molecule.telemetry.metric_buffer import MetricBuffer
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics import worker_metric_definitions
+from molecule.telemetry.metrics.metric_buffer import MetricBuffer
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
 
 _EVERY_S = 1.0

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.telemetry.exposition import MetricsFormat
+from molecule.telemetry.metrics.exposition import MetricsFormat
 
 _REUSE_FACTOR: Final = 3
 """A rendered text is reused for this many times as long as it took to render."""

@@ -15,8 +15,8 @@ from molecule.model.settings.network_settings import NetworkSettings
 from molecule.node.network import messages, report_builder
 from molecule.node.network.coordinator import ENDPOINTS_MAX, ProbeCoordinator
 from molecule.node.network.inventory import Inventory, InventoryReader, working_nodes
-from molecule.telemetry.label_cardinality import Labels
-from molecule.telemetry.network_metrics import NetworkMetrics
+from molecule.telemetry.metrics.label_cardinality import Labels
+from molecule.telemetry.metrics.network_metrics import NetworkMetrics
 
 _log = structlog.get_logger()
 

@@ -20,7 +20,7 @@ from molecule.cluster.commands import VERSION
 from molecule.cluster.rules.reporting import notification_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.operator_controls import RULES
+from molecule.cluster.state.records.operator_controls import RULES
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import MoleculeError, NoLeader
@@ -31,7 +31,7 @@ from molecule.node.notifications.retry_policy import RetryPolicy
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.scheduler import notification_routing
 from molecule.scheduler.notification_routing import DeliveryPlan, Message
-from molecule.telemetry.notification_metrics import NotificationMetrics
+from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -25,7 +25,7 @@ from molecule.node.access import visibility
 from molecule.node.access.approvers import SubmitterLookup
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries import execution_search
+from molecule.node.queries.executions import search as execution_search
 from molecule.storage.state_store import StateStore
 
 _SCANNED_AT_ONCE: Final = 2_000

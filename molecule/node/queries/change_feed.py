@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from molecule.access import policy
-from molecule.cluster.state.access_record import AccessRecords
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import EntryResult
+from molecule.cluster.state.records.access import AccessRecords
 from molecule.model import operations
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 from molecule.node.access.request_guard import current_caller

@@ -17,7 +17,7 @@ from molecule.model.runtime.execution_states import TERMINAL
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.alerts import visible_alerts
-from molecule.scheduler import restart_safety
+from molecule.scheduler.explanations import restart_safety
 
 
 class ClusterQueries:

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.cluster.state.records.dead_letter import DeadLetterRecord
 from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.encoding import lossless_json, payload
@@ -21,7 +21,7 @@ from molecule.model.naming.ids import LetterId
 from molecule.node.access import visibility
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries import execution_search
+from molecule.node.queries.executions import search as execution_search
 from molecule.storage import sql_queries
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow
 from molecule.storage.state_store import StateStore

@@ -7,7 +7,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.quota import Quota
+from molecule.cluster.state.records.quota import Quota
 from molecule.model.access_operations import environments
 from molecule.model.errors import NotFound
 from molecule.node.access import promotion_rules

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from molecule.model.errors import InvalidInput
 from molecule.node.operation_handlers import View
-from molecule.node.queries.execution_search import int_parameter
+from molecule.node.queries.executions.search import int_parameter
 
 
 def page_of(items: Sequence[View], query: Mapping[str, str]) -> View:

@@ -24,12 +24,12 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
-from molecule.node.queries.execution_steps import StepQueries
-from molecule.node.queries.executions import ExecutionQueries
-from molecule.node.queries.in_doubt_requests import InDoubtRequestQueries
+from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries
+from molecule.node.queries.executions.load_progress import ProgressQueries
+from molecule.node.queries.executions.lookup import ExecutionQueries
+from molecule.node.queries.executions.outcomes import OutcomeQueries
+from molecule.node.queries.executions.steps import StepQueries
 from molecule.node.queries.list_pages import page_of
-from molecule.node.queries.load_progress import ProgressQueries
-from molecule.node.queries.outcomes import OutcomeQueries
 from molecule.node.queries.queues import QueueQueries
 from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries

@@ -3,13 +3,13 @@
 from collections.abc import Callable, Mapping
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.key_table import KeyTable, TableName
+from molecule.cluster.state.records.key_table import KeyTable, TableName
 from molecule.cluster.views import key_table_views
 from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries import execution_search
+from molecule.node.queries.executions import search as execution_search
 
 
 class TableQueries:

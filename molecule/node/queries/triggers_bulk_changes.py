@@ -4,14 +4,14 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.cluster.views import override_views
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.node.access import change_visibility, visibility
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries import execution_search
+from molecule.node.queries.executions import search as execution_search
 
 Read = Callable[[str, Mapping[str, str]], Awaitable[View]]
 

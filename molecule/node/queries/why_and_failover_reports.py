@@ -21,7 +21,7 @@ from molecule.node.access import visibility
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
-from molecule.scheduler import execution_explanation, wait_causes
+from molecule.scheduler.explanations import execution_explanation, wait_causes
 from molecule.scheduler.slow_start import SlowStart
 from molecule.storage.row_types import TimelineRow
 from molecule.storage.state_store import StateStore

@@ -40,7 +40,7 @@ from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.operation_handlers import View
 from molecule.node.queries.change_feed import ChangeFeed
-from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
+from molecule.node.queries.executions.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
@@ -48,7 +48,7 @@ from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.refused_result import refused_result
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.exposition import MetricsFormat
+from molecule.telemetry.metrics.exposition import MetricsFormat
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 

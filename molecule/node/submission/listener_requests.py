@@ -16,7 +16,7 @@ import structlog
 from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS
 from molecule.model import operations
 from molecule.model.errors import (

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.access.policy import Actor
-from molecule.cluster.state.access_record import VALUE_BYTES_MAX
+from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.node.access.change_sets import CHANGE_SETS, OPEN, ChangeSet
 from molecule.node.access.promotion_rules import CLEARANCES, Clearance, clearance_name

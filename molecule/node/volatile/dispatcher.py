@@ -32,7 +32,7 @@ from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
 from molecule.node.volatile.quota_limiter import VolatileQuotaLimiter
 from molecule.scheduler import succession
-from molecule.telemetry.volatile_metrics import VolatileMetrics
+from molecule.telemetry.metrics.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p

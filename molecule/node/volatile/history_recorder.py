@@ -15,7 +15,7 @@ from molecule.config import Limits
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.workers.gate_reports import CommandProposer
-from molecule.telemetry.volatile_metrics import VolatileMetrics
+from molecule.telemetry.metrics.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.quota import Quota
+from molecule.cluster.state.records.quota import Quota
 from molecule.node.replication import rejections
 
 

@@ -12,7 +12,7 @@ from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.raft_link import RaftLinks
 from molecule.storage.row_types import EMPTY_MARK
-from molecule.telemetry.raft_metrics import RaftMetrics
+from molecule.telemetry.metrics.raft_metrics import RaftMetrics
 
 
 def build_consensus(

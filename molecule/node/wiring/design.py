@@ -14,7 +14,7 @@ from molecule.node.design.mcp_tools import ToolHandlers
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.storage.state_store import StateStore

@@ -26,7 +26,7 @@ from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.storage.document_store import DocumentStore
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 
 
 class DocumentComponents:

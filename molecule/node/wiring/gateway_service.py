@@ -87,7 +87,7 @@ from molecule.node.workers.streams import WorkerStreams
 from molecule.rpc.local.frames import GATEWAY_SERVICE, WORKER_SERVICE
 from molecule.rpc.local.server import LocalServer, Service
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -16,7 +16,7 @@ from molecule.node.network.plan_advisor import PlanAdvisor
 from molecule.node.network.probe_client import ProbeClient
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
-from molecule.telemetry.network_metrics import NetworkMetrics
+from molecule.telemetry.metrics.network_metrics import NetworkMetrics
 
 
 class NetworkComponents:

@@ -23,7 +23,7 @@ from molecule.node.retention.purger import Purger
 from molecule.node.retention.row_sweeper import RowSweeper
 from molecule.storage.disk_reserve import DiskReserve
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 
 

@@ -15,7 +15,7 @@ from molecule.node.volatile.dry_runs import DryRuns
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost
 from molecule.node.workers.streams import WorkerStreams
-from molecule.telemetry.volatile_metrics import VolatileMetrics
+from molecule.telemetry.metrics.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 

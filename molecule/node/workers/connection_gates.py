@@ -15,8 +15,8 @@ from typing import Final, Protocol
 from molecule.cluster.rules.scheduling import connection_gates, rate_limiter
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.connection import Connection
 from molecule.cluster.state.entry_changes import EntryResult
+from molecule.cluster.state.records.connection import Connection
 from molecule.config import Limits
 from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import ExecutionId

@@ -13,9 +13,9 @@ from molecule.cluster.rules.data import item_queues
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.key_table import TableName
-from molecule.cluster.state.operator_controls import TriggerOrder
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.key_table import TableName
+from molecule.cluster.state.records.operator_controls import TriggerOrder
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.views import core_views, key_table_views
 from molecule.config import Limits
 from molecule.model.encoding import lossless_json

@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
-from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import (
     GroupProgress,
     GroupRecord,

@@ -1,8 +1,8 @@
 """The `dispatch` step: start an execution of another process for each document."""
 
+from molecule.component.clients.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
-from molecule.component.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error

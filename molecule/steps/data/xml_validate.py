@@ -7,7 +7,7 @@ from weakref import WeakKeyDictionary
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.xml_schema import XmlSchema
+from molecule.component.formats.xml.schema import XmlSchema
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document

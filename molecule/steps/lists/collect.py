@@ -1,8 +1,8 @@
 """The `collect` step: gather documents from many executions into one list."""
 
+from molecule.component.clients.queue_clients import CollectedDocument, Collector
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.queue_clients import CollectedDocument, Collector
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error

@@ -10,9 +10,9 @@ from molecule.component import document_lists
 from molecule.component.batches.contract import LongList, Spilled
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.mapping import evaluate_column, evaluate_keys
+from molecule.component.clients.queue_clients import Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.queue_clients import Comparer
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error

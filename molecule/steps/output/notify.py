@@ -1,8 +1,8 @@
 """The `notify` step: send a notification through a route of the environment."""
 
+from molecule.component.clients.notification_client import NotificationClient
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.notification_client import NotificationClient
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error

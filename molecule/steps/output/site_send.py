@@ -1,8 +1,8 @@
 """The `site.send` step: send a document to a process at another site or at the hub."""
 
+from molecule.component.clients.queue_clients import SiteOutbox
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.queue_clients import SiteOutbox
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
+from molecule.component.clients.queue_clients import Queues, TakenItems
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
-from molecule.component.queue_clients import Queues, TakenItems
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document

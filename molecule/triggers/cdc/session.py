@@ -5,8 +5,8 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.postgresql_results import document_value
-from molecule.connectors.sql.dialects.postgresql_types import TypeCatalog
+from molecule.connectors.sql.dialects.postgresql.catalog_types import TypeCatalog
+from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from molecule.connectors.sql.dialects.postgresql_results import document_value
+from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.model.encoding.payload import encode_value
 from molecule.triggers.cdc.catalog import Table
 from molecule.triggers.cdc.position import BATCH_BYTES, Batch, Position

@@ -7,7 +7,7 @@ from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.model.errors import InvalidConfig
 from molecule.model.runtime.trigger_offsets import SQL_CDC
 from molecule.triggers.cdc.capture import Capture, CaptureSettings

@@ -7,8 +7,8 @@ The log entry that finishes an execution also adds a completion event to a dedic
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.clients.queue_clients import EndSubscription, QueuedItem
 from molecule.component.config import Config
-from molecule.component.queue_clients import EndSubscription, QueuedItem
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext

@@ -11,7 +11,7 @@ from typing import Any
 
 import structlog
 
-from molecule.component.queue_clients import QueuedItem
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,

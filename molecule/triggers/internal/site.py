@@ -4,8 +4,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
-from molecule.component.queue_clients import QueuedItem
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext

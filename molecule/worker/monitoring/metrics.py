@@ -19,9 +19,10 @@ from molecule.expression import expression
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.telemetry import logs, worker_metric_definitions
-from molecule.telemetry.label_cardinality import Labels
-from molecule.telemetry.metric_buffer import MetricBuffer
+from molecule.telemetry import logs
+from molecule.telemetry.metrics import worker_metric_definitions
+from molecule.telemetry.metrics.label_cardinality import Labels
+from molecule.telemetry.metrics.metric_buffer import MetricBuffer
 from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring import tracing

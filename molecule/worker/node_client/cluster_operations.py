@@ -12,8 +12,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
+from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, TableChange
-from molecule.component.queue_clients import CollectedDocument, TakenItems
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json, payload

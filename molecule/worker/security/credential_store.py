@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
 
-from molecule.component.token_store import AccessToken, Refresh
+from molecule.component.clients.token_store import AccessToken, Refresh
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.definition.resources import destinations
 from molecule.model.errors import CredentialUnavailable

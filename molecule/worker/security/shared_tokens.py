@@ -17,7 +17,12 @@ from typing import Final, Protocol
 import orjson
 import structlog
 
-from molecule.component.token_store import REFRESH_TIMEOUT_S, AccessToken, IssuedTokens, Refresh
+from molecule.component.clients.token_store import (
+    REFRESH_TIMEOUT_S,
+    AccessToken,
+    IssuedTokens,
+    Refresh,
+)
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import CredentialUnavailable, NeedsFinalize, StepError
 from molecule.wire.v1 import commands_pb2 as c

@@ -15,8 +15,8 @@ from typing import Any, Final
 
 import structlog
 
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
-from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,

@@ -12,8 +12,8 @@ import httpx2
 import pytest
 
 from molecule.cli.client.polling import PollTimeout, poll_until
-from molecule.telemetry.exposition import MetricsFormat, negotiate_format
-from molecule.telemetry.os_metrics import RESTARTS
+from molecule.telemetry.metrics.exposition import MetricsFormat, negotiate_format
+from molecule.telemetry.metrics.os_metrics import RESTARTS
 from tests.connectors.programs import running
 from tests.fakes import busy_node
 from tests.fakes.metric_values import promtool_findings

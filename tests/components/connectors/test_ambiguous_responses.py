@@ -16,9 +16,9 @@ from molecule.connectors.amqp import connector
 from molecule.connectors.kafka.producer import Delivery, Message, ProducerIdentity
 from molecule.connectors.mail import connector as mail_connector
 from molecule.connectors.mail.imap import Mailbox, MailServer
-from molecule.connectors.sql.dialects import mysql_errors
 from molecule.connectors.sql.dialects.base import Address, ServerSettings
-from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.support import brokers
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

@@ -11,7 +11,7 @@ from aioftp import Code
 from molecule.connectors.remote import ftp
 from molecule.connectors.remote.connector import Login, Session
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.builders import a_client
 from tests.components.fake_server import serving

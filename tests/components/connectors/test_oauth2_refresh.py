@@ -9,7 +9,7 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.snapshot import credential_rows
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
 from molecule.connectors.http.connector import Http
 from molecule.model.effect import ErrorClass

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects import _sqlite_short_waits
-from molecule.connectors.sql.dialects._sqlite_connection import BEGIN_WRITING, SqliteFile
+from molecule.connectors.sql.dialects.sqlite import _short_waits
+from molecule.connectors.sql.dialects.sqlite._connection import BEGIN_WRITING, SqliteFile
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, a_call, a_client, a_context, a_document, a_step
@@ -116,7 +116,7 @@ async def test_many_at_once_in_one_process_write_each_row_once(client: Sql, path
 async def test_the_write_lock_is_held_across_loop_iterations_only_after_the_blocking_limit(
     path: Path, monkeypatch: pytest.MonkeyPatch, blocking_s: float, is_interleaved: bool
 ) -> None:
-    monkeypatch.setattr(_sqlite_short_waits, "_BLOCKING_S_MAX", blocking_s)
+    monkeypatch.setattr(_short_waits, "_BLOCKING_S_MAX", blocking_s)
     client = a_client("sql", f'{{url: "sqlite:///{path}"}}')
     await client.open()
     iterations: list[str] = []

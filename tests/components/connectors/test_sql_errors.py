@@ -7,13 +7,11 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors.sql.dialects import (
-    oracle_errors,
-    oracle_values,
-    sqlserver_errors,
-    sqlserver_values,
-)
 from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.oracle import errors as oracle_errors
+from molecule.connectors.sql.dialects.oracle import values as oracle_values
+from molecule.connectors.sql.dialects.sqlserver import errors as sqlserver_errors
+from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

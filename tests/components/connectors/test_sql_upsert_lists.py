@@ -9,7 +9,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components import postgresql_server

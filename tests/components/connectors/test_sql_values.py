@@ -9,8 +9,9 @@ from decimal import Decimal
 
 import pytest
 
-from molecule.connectors.sql.dialects import oracle_values, sqlserver_values
 from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.oracle import values as oracle_values
+from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import StepError

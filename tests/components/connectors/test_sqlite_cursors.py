@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import aiosqlite
 
-from molecule.connectors.sql.dialects._sqlite_cursors import reuse_cursors
+from molecule.connectors.sql.dialects.sqlite._cursors import reuse_cursors
 
 
 async def test_a_cursor_can_be_awaited_or_entered():

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from molecule.component.clients.queue_clients import CollectedDocument
 from molecule.component.contract import CallContext, Reply
-from molecule.component.queue_clients import CollectedDocument
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey

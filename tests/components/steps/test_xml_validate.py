@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from molecule.cli.client import repository_files
-from molecule.component.formats.xml_schema import load_schema
+from molecule.component.formats.xml.schema import load_schema
 from molecule.definition import package
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

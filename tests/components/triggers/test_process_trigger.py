@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.component.queue_clients import EndSubscription, QueuedItem
+from molecule.component.clients.queue_clients import EndSubscription, QueuedItem
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.unit.definition.builders import assert_valid, format_findings, parse
 

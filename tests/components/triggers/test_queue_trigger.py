@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.component.queue_clients import QueuedItem
+from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.triggering import SubmissionRefused, Trigger, TriggerSubmission
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process

@@ -12,7 +12,7 @@ from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.schemas import responses
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, OutcomeUnknown
-from molecule.telemetry.os_metrics import RESTARTS
+from molecule.telemetry.metrics.os_metrics import RESTARTS
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService, an_execution
 from tests.fakes.metric_values import figure
 

@@ -54,7 +54,7 @@ def test_local_cluster_that_is_down_is_started_by_up(shell: Shell) -> None:
 def test_report_that_cannot_be_written_is_told_before_the_demo(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("molecule.cli.chaos.demo_command.Demo", None)  # so that none begins
+    monkeypatch.setattr("molecule.demo.command.Demo", None)  # so that none begins
     result = shell.run("demo", "--report", "nowhere/report.json")
 
     assert (result.code, result.stderr.splitlines()[0]) == (
@@ -72,9 +72,7 @@ def test_report_may_stand_in_the_folder_of_the_demo_and_in_a_file_that_is_there(
     there.touch()
     monkeypatch.setattr("os.access", lambda path, _: Path(path).name == there.name)
     begun: list[Path] = []
-    monkeypatch.setattr(
-        "molecule.cli.chaos.demo_command.Demo", lambda folder, _: begun.append(folder)
-    )
+    monkeypatch.setattr("molecule.demo.command.Demo", lambda folder, _: begun.append(folder))
 
     shell.run("demo", "--plain", "--report", report)
 

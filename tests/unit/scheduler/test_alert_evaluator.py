@@ -4,7 +4,7 @@ from itertools import islice
 
 import pytest
 
-from molecule.cluster.state.alert import FIRING, Acknowledgement, AlertInstance
+from molecule.cluster.state.records.alert import FIRING, Acknowledgement, AlertInstance
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.scheduler.alert_conditions import Reading, ReadingsByNode
 from molecule.scheduler.alert_evaluator import AlertEvaluator

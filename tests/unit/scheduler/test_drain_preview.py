@@ -1,7 +1,7 @@
 """The drain preview: where work moves, what waits, and when a drain is pointless."""
 
 from molecule.model.naming.ids import NodeId
-from molecule.scheduler.drain_preview import DrainPlan, plan_drain
+from molecule.scheduler.explanations.drain_preview import DrainPlan, plan_drain
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 

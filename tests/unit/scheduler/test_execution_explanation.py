@@ -8,7 +8,7 @@ from molecule.cluster.lifecycle import execution_json
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import BETWEEN_STEPS, WaitReason
-from molecule.scheduler import execution_explanation
+from molecule.scheduler.explanations import execution_explanation
 from tests.unit.cluster.builders import Replica
 
 

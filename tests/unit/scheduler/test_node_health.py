@@ -9,7 +9,7 @@ from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.leader.decisions import LeaderCore
 from molecule.node.monitoring.health_monitor import HealthMonitor
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 from tests.unit.cluster.builders import Replica
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.state.notification import PendingNotification, RouteDelivery
+from molecule.cluster.state.records.notification import PendingNotification, RouteDelivery
 from molecule.model.alerting.notification_routes import QuietHours, Route
 from molecule.model.alerting.notifications import Notification
 from molecule.scheduler import notification_routing

@@ -1,6 +1,6 @@
 """Whether the cluster tolerates losing a voter or restarting a node."""
 
-from molecule.scheduler import restart_safety
+from molecule.scheduler.explanations import restart_safety
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 

@@ -8,7 +8,7 @@ from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.state.cluster_state import Node
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId, NodeId
-from molecule.scheduler import execution_explanation
+from molecule.scheduler.explanations import execution_explanation
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.planner import Moment, plan
 from molecule.scheduler.slow_start import QUIET_MS, SlowStart

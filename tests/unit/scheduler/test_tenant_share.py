@@ -11,7 +11,7 @@ from molecule.cluster.invariants import usage_checks
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.node.replication.rejections import rejection_error
-from molecule.scheduler import wait_causes
+from molecule.scheduler.explanations import wait_causes
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica
 from tests.unit.scheduler.test_planner import play

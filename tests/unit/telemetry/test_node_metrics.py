@@ -7,11 +7,11 @@ import signal
 import pytest
 
 from molecule.config import Limits
-from molecule.telemetry.cluster_metrics import ClusterGauges
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.node_metrics import NodeMetrics
-from molecule.telemetry.os_metrics import RESTARTS
-from molecule.telemetry.trigger_metrics import TriggerSample
+from molecule.telemetry.metrics.cluster_metrics import ClusterGauges
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.os_metrics import RESTARTS
+from molecule.telemetry.metrics.trigger_metrics import TriggerSample
 from tests.fakes.metric_values import figure
 
 

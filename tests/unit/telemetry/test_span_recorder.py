@@ -11,8 +11,8 @@ from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling, TraceContext
 from molecule.model.errors import InvalidConfig
 from molecule.telemetry import otlp, span_recorder
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.telemetry.span_recorder import Span, SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.metrics import WorkerMetrics

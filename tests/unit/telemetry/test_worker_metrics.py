@@ -4,10 +4,10 @@ import pytest
 
 from molecule.config import Limits
 from molecule.node.workers.metrics_relay import MetricsRelay
-from molecule.telemetry import worker_metric_definitions
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.metric_buffer import MetricBuffer
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics import worker_metric_definitions
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.metric_buffer import MetricBuffer
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.metrics import WorkerMetrics
 from tests.fakes.metric_values import figure

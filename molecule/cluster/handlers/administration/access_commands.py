@@ -8,11 +8,11 @@ Invariant: all changes of a command are applied, or none.
 
 from molecule.cluster.handlers.connections.credential_commands import restart_triggers
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.state import access_record
-from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records import access
+from molecule.cluster.state.records.access import AccessRecord
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.settings import outbound_list
 from molecule.wire.v1 import commands_pb2 as wire
@@ -38,7 +38,7 @@ def change_access(state: ClusterState, command: wire.ChangeAccess, changes: Chan
             # Workers receive the list with the credentials, which they cache by this version.
             state.credentials_version += 1
             restart_triggers(state, change.name, changes)
-        elif change.kind == access_record.SITES_ONLY_KIND:
+        elif change.kind == access.SITES_ONLY_KIND:
             changes.deployments_changed = True
             restart_triggers(state, change.name, changes)
     return Applied(state.index)
@@ -47,11 +47,9 @@ def change_access(state: ClusterState, command: wire.ChangeAccess, changes: Chan
 def _validate(state: ClusterState, command: wire.ChangeAccess) -> Rejected | None:
     added: dict[str, int] = {}
     for change in command.changes:
-        if not all(
-            0 < len(text) <= access_record.NAME_LENGTH_MAX for text in (change.kind, change.name)
-        ):
+        if not all(0 < len(text) <= access.NAME_LENGTH_MAX for text in (change.kind, change.name)):
             return Rejected("invalid", {"field": "name"})
-        if len(change.value) > access_record.VALUE_BYTES_MAX:
+        if len(change.value) > access.VALUE_BYTES_MAX:
             return Rejected("invalid", {"field": "value"})
         existing = state.access.get(change.kind, change.name)
         version = 0 if existing is None or _has_expired(state, existing) else existing.version
@@ -61,7 +59,7 @@ def _validate(state: ClusterState, command: wire.ChangeAccess) -> Rejected | Non
             added[change.kind] = added.get(change.kind, 0) + 1
     for kind, count in added.items():
         kept = sum(not _has_expired(state, record) for _, record in _records(state, kind))
-        if kept + count > access_record.RECORDS_PER_KIND_MAX:
+        if kept + count > access.RECORDS_PER_KIND_MAX:
             return Rejected("access_full", {"kind": kind})
     return None
 

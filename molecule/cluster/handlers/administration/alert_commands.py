@@ -13,7 +13,10 @@ from typing import Final
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.executions import step_records
-from molecule.cluster.state.alert import (
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.alert import (
     FIRING,
     PAGE,
     RESOLVED,
@@ -22,9 +25,6 @@ from molecule.cluster.state.alert import (
     AlertInstance,
     Silence,
 )
-from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.entry_changes import Changes
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRING_MAX: Final = 500

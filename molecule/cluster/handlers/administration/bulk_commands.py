@@ -15,7 +15,7 @@ from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.runtime.bulk_actions import ACTIONS, DONE, ITEMS_MAX

@@ -17,11 +17,11 @@ from google.protobuf.message import Message
 from molecule.cluster.handlers.administration.change_history_wording import Description
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.executions import step_records
-from molecule.cluster.state import operator_controls
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.operator_controls import RULES, ChangeRecord
+from molecule.cluster.state.records import operator_controls
+from molecule.cluster.state.records.operator_controls import RULES, ChangeRecord
 
 _MERGE_WINDOW_MS: Final = 3_600_000
 _MERGE_LOOKBACK: Final = 8

@@ -12,9 +12,9 @@ from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.connection import Override
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.operator_controls import LogLevel
+from molecule.cluster.state.records.connection import Override
+from molecule.cluster.state.records.operator_controls import LogLevel
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

@@ -21,10 +21,10 @@ from molecule.cluster.rules.executions import child_executions, data_loss_window
 from molecule.cluster.rules.scheduling import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.connection import Override
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.operator_controls import RULES, Maintenance, TriggerOrder
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.connection import Override
+from molecule.cluster.state.records.operator_controls import RULES, Maintenance, TriggerOrder
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import queue_names

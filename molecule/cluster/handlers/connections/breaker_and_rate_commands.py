@@ -9,8 +9,8 @@ the pass that it received when the gate admitted it from the wait queue.
 from molecule.cluster.rules.scheduling import connection_gates, rate_limiter
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.connection import Connection
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.connection import Connection
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire

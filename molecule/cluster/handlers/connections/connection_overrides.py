@@ -13,8 +13,8 @@ from molecule.cluster.rules.executions import step_records
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.connection import Connection, Override
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.connection import Connection, Override
 from molecule.model.settings.gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -10,8 +10,8 @@ from typing import Final
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text, unassign_trigger
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.credential import Credential, CredentialName
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.credential import Credential, CredentialName
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming.credential_references import is_name
 from molecule.wire.v1 import commands_pb2 as wire

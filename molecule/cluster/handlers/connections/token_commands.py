@@ -13,8 +13,8 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.credential import Credential, CredentialName, SharedTokens
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.credential import Credential, CredentialName, SharedTokens
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.wire.v1 import commands_pb2 as wire
 

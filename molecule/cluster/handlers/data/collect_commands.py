@@ -17,12 +17,12 @@ from molecule.cluster.rules.executions import (
 )
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.collection import Collection
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.collection import Collection
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import execution_ids

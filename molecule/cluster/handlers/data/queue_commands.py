@@ -16,7 +16,7 @@ from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.queue_item import Item, QueueName
+from molecule.cluster.state.records.queue_item import Item, QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ExecutionId, ProcessName

@@ -14,13 +14,13 @@ from molecule.cluster.handlers.administration.access_commands import store_recor
 from molecule.cluster.rules.data import item_queues, site_streams
 from molecule.cluster.rules.data.site_streams import Event, Outbox, ReceiverPosition
 from molecule.cluster.rules.executions import cached_results, data_loss_window, fencing
-from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.records.access import AccessRecord
+from molecule.cluster.state.records.queue_item import ItemQueue, QueueName
 from molecule.model.naming import site_addresses
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.naming.site_addresses import Target

@@ -13,7 +13,7 @@ from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.key_table import TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire

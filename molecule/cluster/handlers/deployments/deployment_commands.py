@@ -14,7 +14,7 @@ from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.rules.scheduling.overlap_policy import ON_PARK, OVERLAPS
-from molecule.cluster.state import operator_controls, row_codec
+from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import (
     ClusterState,
     Deployment,
@@ -24,8 +24,9 @@ from molecule.cluster.state.cluster_state import (
     Version,
 )
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records import operator_controls
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as wire

@@ -11,10 +11,10 @@ from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import dead_letter_resolution, step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_PAYLOAD, Execution
 from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.records.dead_letter import DeadLetterRecord
 from molecule.model.naming.ids import ExecutionId, LetterId
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -14,9 +14,9 @@ from molecule.cluster.rules.executions import cached_results, child_executions, 
 from molecule.cluster.rules.scheduling import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -34,7 +34,7 @@ from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_GROUP, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.encoding.trace_context import unpack
 from molecule.model.naming import part_ids

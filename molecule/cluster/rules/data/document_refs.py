@@ -16,7 +16,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, PayloadRow
 from molecule.cluster.state.execution import PayloadSummary, inline_summary
-from molecule.cluster.state.retained_documents import DocumentUse
+from molecule.cluster.state.records.retained_documents import DocumentUse
 from molecule.model.naming.ids import Digest, SignalId
 from molecule.wire.v1 import commands_pb2 as wire
 

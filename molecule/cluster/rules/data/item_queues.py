@@ -14,7 +14,13 @@ from molecule.cluster.rules.data import document_refs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.queue_item import NO_CONSUMER, Item, ItemKey, ItemQueue, QueueName
+from molecule.cluster.state.records.queue_item import (
+    NO_CONSUMER,
+    Item,
+    ItemKey,
+    ItemQueue,
+    QueueName,
+)
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import queue_names, site_addresses

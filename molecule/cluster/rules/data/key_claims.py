@@ -14,7 +14,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.key_table import Claim
+from molecule.cluster.state.records.key_table import Claim
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId
 

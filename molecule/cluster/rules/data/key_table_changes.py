@@ -12,7 +12,7 @@ from typing import Final
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.key_table import KeyRow, KeyTable, TableName
+from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -14,8 +14,8 @@ from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, PayloadSummary
+from molecule.cluster.state.records.retained_documents import RetainedExecution
 from molecule.cluster.state.replicated_limits import clamp_duration
-from molecule.cluster.state.retained_documents import RetainedExecution
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.retention_classes import (
     DOCUMENT_CLASSES,

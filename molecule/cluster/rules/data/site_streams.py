@@ -17,7 +17,7 @@ import orjson
 
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.queue_item import Item, ItemQueue, QueueName
+from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.model.naming.site_addresses import Target
 
 SENT_KIND: Final = "site_events_sent"

@@ -16,9 +16,9 @@ from typing import Final
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.queue_item import Item
+from molecule.cluster.state.records.queue_item import Item
+from molecule.cluster.state.records.restore import VerifyPeriod
 from molecule.cluster.state.replicated_limits import clamp_instant
-from molecule.cluster.state.restore_records import VerifyPeriod
 from molecule.model.naming.execution_ids import created_at_ms
 from molecule.model.naming.idempotency_keys import key_or_batch_created_at_ms
 from molecule.model.naming.ids import ProcessName, VersionId

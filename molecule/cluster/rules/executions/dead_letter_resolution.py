@@ -17,10 +17,10 @@ from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.concurrency_key import HeldFor, KeyHold, KeyName
-from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.records.concurrency_key import HeldFor, KeyHold, KeyName
+from molecule.cluster.state.records.dead_letter import DeadLetterRecord
 from molecule.model.naming.ids import Digest, ExecutionId, LetterId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.retention_classes import RetentionClass

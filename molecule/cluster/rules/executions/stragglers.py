@@ -20,9 +20,9 @@ from molecule.cluster.rules.executions import child_executions, leftovers
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.concurrency_key import KeyName, Straggler
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_NODE, Execution
+from molecule.cluster.state.records.concurrency_key import KeyName, Straggler
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import reason_codes

@@ -11,7 +11,7 @@ from typing import Final
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.failover_report import FailoverReport, MovedExecution
+from molecule.cluster.state.records.failover_report import FailoverReport, MovedExecution
 from molecule.model.naming.ids import ExecutionId, NodeId
 
 REPORTS_MAX: Final = 64

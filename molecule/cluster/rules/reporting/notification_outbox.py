@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import AwaitedSignal, CachedResult, Execution
-from molecule.cluster.state.notification import PendingNotification, RouteDelivery
+from molecule.cluster.state.records.notification import PendingNotification, RouteDelivery
 from molecule.model.alerting import deadline
 from molecule.model.alerting.notifications import Notification
 from molecule.model.naming import approval_ids

@@ -14,9 +14,9 @@ from typing import Final
 
 from molecule.cluster.rules.scheduling import rate_limiter, run_queues
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.connection import Connection
 from molecule.cluster.state.entry_changes import Alarm, Changes
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.records.connection import Connection
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason

@@ -12,8 +12,8 @@ from typing import Final
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.runtime.execution_states import ACTIVE
 from molecule.wire.v1 import commands_pb2 as wire
 

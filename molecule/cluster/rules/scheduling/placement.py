@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from molecule.cluster.rules.scheduling import overlap_policy, quotas, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
-from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire
 

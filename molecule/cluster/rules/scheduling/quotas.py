@@ -13,12 +13,12 @@ from typing import Final
 import orjson
 
 from molecule.cluster.rules.data import item_queues
-from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.quota import QUOTA_KIND, RATE_KIND, Quota, Usage
+from molecule.cluster.state.records.access import AccessRecord
+from molecule.cluster.state.records.quota import QUOTA_KIND, RATE_KIND, Quota, Usage
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming.ids import Digest
 

@@ -12,9 +12,9 @@ from typing import Final
 
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
-from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.execution_states import PARKED, ExecutionState

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.component.formats.delimited.date_formats import DateFormat
-from molecule.component.formats.excel_layout import CELL_KINDS
+from molecule.component.formats.excel.layout import CELL_KINDS
 from molecule.component.formats.settings_reader import SettingsReader, named_columns
 
 _ROWS_MAX: Final = 1_048_576

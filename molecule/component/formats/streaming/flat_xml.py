@@ -10,8 +10,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.formats.xml_layout import XmlLayout
-from molecule.component.formats.xml_names import TEXT
+from molecule.component.formats.xml.layout import XmlLayout
+from molecule.component.formats.xml.names import TEXT
 
 _NAME: Final = re.compile(r"[^\W\d_][\w.-]*")
 _EMPTY_ELEMENT: Final = re.compile(rf"<({_NAME.pattern}) */>")

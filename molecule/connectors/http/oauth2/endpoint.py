@@ -13,7 +13,7 @@ from urllib.parse import quote_plus, urlsplit
 
 import orjson
 
-from molecule.component.token_store import REFRESH_TIMEOUT_S, IssuedTokens
+from molecule.component.clients.token_store import REFRESH_TIMEOUT_S, IssuedTokens
 from molecule.connectors.http.oauth2.settings import JWT_BEARER, REFRESH_TOKEN, OAuth2Settings
 from molecule.connectors.support.proxies import Proxies, proxy_error
 from molecule.connectors.support.unreachable import unreachable

@@ -13,7 +13,7 @@ from typing import Final, Self
 
 import orjson
 
-from molecule.component.token_store import AccessToken, TokenStore
+from molecule.component.clients.token_store import AccessToken, TokenStore
 from molecule.connectors.http.oauth2.endpoint import TokenEndpoint
 from molecule.connectors.http.oauth2.settings import REFRESH_TOKEN, OAuth2Settings
 from molecule.connectors.support import tls

@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.component.formats.xml_names import import_etree
+from molecule.component.formats.xml.names import import_etree
 from molecule.connectors.soap.xsd import layout as keys
 from molecule.connectors.soap.xsd.layout import Field, Layout, layout_of
 from molecule.connectors.soap.xsd.model import (

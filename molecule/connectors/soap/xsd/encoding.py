@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.formats.xml_documents import decode_xml, parse_xml
-from molecule.component.formats.xml_names import import_etree
+from molecule.component.formats.xml.documents import decode_xml, parse_xml
+from molecule.component.formats.xml.names import import_etree
 from molecule.connectors.soap.xsd import layout as keys
 from molecule.connectors.soap.xsd.layout import Field, Layout, layout_of, member_fields
 from molecule.connectors.soap.xsd.model import (

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from molecule.connectors.sql.batches.result_sink import Page
 from molecule.connectors.sql.dialects.document_values import shortest_single, to_document_value
-from molecule.connectors.sql.dialects.postgresql_results import document_value
+from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.columns import Column, Kind
 

@@ -21,8 +21,8 @@ from molecule.component.batches.contract import RowKeys
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.postgresql import HAS_SNAPSHOT, Postgresql
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT, Postgresql
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

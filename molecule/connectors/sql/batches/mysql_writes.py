@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.mysql import Mysql
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.rows import Rows

@@ -9,7 +9,7 @@ from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS
 from molecule.connectors.sql.batches import copy_text, postgresql_description
 from molecule.connectors.sql.batches.copy_text import CopiedColumn
 from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink
-from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType
+from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.statement import Statement
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.postgresql_parameters import quoted_name
-from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType
-from molecule.connectors.sql.dialects.postgresql_values import INTEGER_TYPES, as_text
+from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
+from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
+from molecule.connectors.sql.dialects.postgresql.values import INTEGER_TYPES, as_text
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.encoding.rows import Rows

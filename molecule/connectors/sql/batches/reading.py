@@ -9,8 +9,8 @@ from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches.result_sink import ResultSink
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.statement import Statement
 from molecule.model.encoding.columns import Column
 

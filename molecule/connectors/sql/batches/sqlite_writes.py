@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from molecule.component.batches.contract import blame_row
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.rows import Rows
 

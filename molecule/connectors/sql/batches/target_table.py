@@ -17,9 +17,9 @@ from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.column_types import Spellings, type_of
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_table_name, split_table_name
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.postgresql import Postgresql
-from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError

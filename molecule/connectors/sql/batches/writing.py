@@ -18,9 +18,9 @@ from molecule.connectors.sql.batches import (
 from molecule.connectors.sql.batches.target_table import Content, TableWrite, TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ColumnType, check_columns, split_table_name
-from molecule.connectors.sql.dialects.mysql import Mysql
-from molecule.connectors.sql.dialects.postgresql import Postgresql
-from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.rows import table_clause
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError

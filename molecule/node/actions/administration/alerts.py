@@ -7,8 +7,8 @@ import secrets
 from collections.abc import Callable
 
 from molecule.cluster.handlers.administration.alert_commands import SILENCE_MS_MAX
-from molecule.cluster.state.alert import ALL, TEST
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.alert import ALL, TEST
 from molecule.model import operations
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.errors import InvalidInput, NotFound

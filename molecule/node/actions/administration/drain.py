@@ -15,8 +15,8 @@ from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaRepor
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
-from molecule.scheduler import drain_preview, restart_safety
-from molecule.scheduler.drain_preview import DrainPlan, Move
+from molecule.scheduler.explanations import drain_preview, restart_safety
+from molecule.scheduler.explanations.drain_preview import DrainPlan, Move
 from molecule.wire.v1 import commands_pb2 as c
 
 

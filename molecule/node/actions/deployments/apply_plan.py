@@ -13,7 +13,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.records.listener import Listener
 from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.naming.ids import ProcessName

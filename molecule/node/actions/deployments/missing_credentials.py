@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.model.naming.credential_references import is_name
 
 

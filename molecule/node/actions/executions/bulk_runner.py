@@ -21,7 +21,7 @@ from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.rules.scheduling import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model import operations
 from molecule.model.errors import MoleculeError, StorageFull, WitnessNode
 from molecule.model.naming.ids import ExecutionId

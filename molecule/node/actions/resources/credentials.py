@@ -16,7 +16,7 @@ from molecule.cluster.handlers.connections import credential_commands
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
 from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits

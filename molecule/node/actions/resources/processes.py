@@ -5,7 +5,7 @@ from collections.abc import Callable
 from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.operator_controls import RULES
+from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.naming.ids import ProcessName

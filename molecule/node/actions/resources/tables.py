@@ -8,7 +8,7 @@ import orjson
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.key_table import TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.encoding import lossless_json

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.cluster.snapshot import credential_rows
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.model import operations
 from molecule.model.errors import Conflict, CredentialUnavailable, NotFound, Unavailable
 from molecule.model.hybrid import deployment

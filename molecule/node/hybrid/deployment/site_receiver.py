@@ -13,7 +13,7 @@ from pydantic import TypeAdapter
 
 from molecule.access.grants import Right
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.definition.resources import environment_export
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, LinkDown, MoleculeError

@@ -8,7 +8,7 @@ import structlog
 
 from molecule.cluster.rules.data import site_streams
 from molecule.cluster.state.cluster_state import Deployment
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.model.errors import LinkDown, MoleculeError, UnsupportedCall
 from molecule.model.hybrid.events import DELIVER_EVENTS, EventBatch, EventReceipt
 from molecule.model.hybrid.methods import HUB

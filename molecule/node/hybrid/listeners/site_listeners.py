@@ -16,7 +16,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource, Right
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
-from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS, IDENTIFYING_AUTHS
 from molecule.model import operations
 from molecule.model.encoding import lossless_json

@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from molecule.cluster.state.alert import PAGE
+from molecule.cluster.state.records.alert import PAGE
 from molecule.model.hybrid.methods import HUB
 from molecule.node.hybrid.deployment.rollout_views import halted_environments
 from molecule.node.hybrid.feature import HybridContext
@@ -13,8 +13,8 @@ from molecule.node.hybrid.monitoring import site_views
 from molecule.node.hybrid.monitoring.leader_queries import LeaderQueries
 from molecule.node.hybrid.monitoring.site_views import Site
 from molecule.node.hybrid.records import SITES
-from molecule.telemetry.label_cardinality import Labels, SnapshotGauge
-from molecule.telemetry.site_metrics import SiteMetrics, SiteValues
+from molecule.telemetry.metrics.label_cardinality import Labels, SnapshotGauge
+from molecule.telemetry.metrics.site_metrics import SiteMetrics, SiteValues
 
 _EVERY_S: Final = 2.0
 _LINK_STATES: Final = ("awaiting_enrolment", "connected", "offline", "refused")

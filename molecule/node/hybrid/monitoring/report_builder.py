@@ -16,10 +16,10 @@ from pydantic import ValidationError
 
 from molecule import __version__
 from molecule.cluster.rules.scheduling import quotas
-from molecule.cluster.state.alert import PAGE, AlertInstance
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.quota import Quota
+from molecule.cluster.state.records.alert import PAGE, AlertInstance
+from molecule.cluster.state.records.quota import Quota
 from molecule.cluster.views import site_outbox_views
 from molecule.model.hybrid import report as r
 from molecule.model.naming import part_ids

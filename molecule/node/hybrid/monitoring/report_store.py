@@ -13,7 +13,7 @@ import orjson
 import structlog
 
 from molecule.access.policy import Actor
-from molecule.cluster.state.access_record import VALUE_BYTES_MAX
+from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid.report import ReportReceipt, SendReport, SiteReport
 from molecule.node.access.record_store import RecordKind, RecordStore

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import islice
 from typing import Any, Final
 
-from molecule.cluster.state.alert import PAGE
+from molecule.cluster.state.records.alert import PAGE
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 from molecule.node.hybrid.monitoring import site_views
 from molecule.node.hybrid.monitoring.site_views import Site

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.cluster.state.alert import PAGE
+from molecule.cluster.state.records.alert import PAGE
 from molecule.model.alerting.alert_catalog import ALERTS, render_text
 from molecule.model.hybrid.report import SiteCounts
 from molecule.node.access import visibility

@@ -7,7 +7,7 @@ from typing import Any, Final
 from molecule.model.runtime import reason_codes
 from molecule.node.hybrid.relay import execution_shapes
 from molecule.node.hybrid.relay.field_rules import Disclosure, name, record
-from molecule.scheduler import operator_advice
+from molecule.scheduler.explanations import operator_advice
 
 _ENVELOPE: Final = record("execution state incomplete", "index")
 _ANSWER: Final = record("question", "index at_ms decided", facts=execution_shapes.facts)

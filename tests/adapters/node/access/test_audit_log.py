@@ -33,7 +33,7 @@ from molecule.node.wiring.audit import AuditComponents
 from molecule.storage import audit_sql
 from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import TOKEN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN
-from molecule.cluster.state.alert import AlertInstance
+from molecule.cluster.state.records.alert import AlertInstance
 from molecule.model.errors import Forbidden
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.wire.v1 import commands_pb2 as c

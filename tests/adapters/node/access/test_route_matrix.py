@@ -15,7 +15,7 @@ import pytest
 
 from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.api.application import build
-from molecule.cluster.state.alert import AlertInstance
+from molecule.cluster.state.records.alert import AlertInstance
 from molecule.config import Limits
 from molecule.model import access_operations, hybrid, operations
 from molecule.model.errors import Conflict

@@ -12,7 +12,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.restore_records import ArchivedRange
+from molecule.cluster.state.records.restore import ArchivedRange
 from molecule.model.errors import Conflict, NoLeader, Unavailable
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings

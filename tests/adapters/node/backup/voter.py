@@ -21,7 +21,7 @@ from molecule.node.replication.replica import Replica as NodeReplica
 from molecule.raft.model.configuration import Configuration
 from molecule.storage.document_store import DocumentStore
 from molecule.storage.state_store import StateStore
-from molecule.telemetry.backup_metrics import BackupMetrics
+from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.offline.backups import KEY_TEXT, LIMITS, MEMBERS, LoggedReplica, config
 from tests.unit.cluster.builders import stored

@@ -21,7 +21,7 @@ from molecule.rpc import certificate_authorities, certificate_renewal, certifica
 from molecule.rpc.certificates import KeyPair
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
-from molecule.telemetry.certificate_metrics import CertificateMetrics
+from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
 from molecule.wire.v1 import certificates_pb2 as k
 
 LIMITS = Limits()

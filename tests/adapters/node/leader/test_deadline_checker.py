@@ -10,7 +10,7 @@ from molecule.config import Limits
 from molecule.node.leader import deadline_checker
 from molecule.node.leader.deadline_checker import DeadlineChecker
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import WITHIN_S, OneNode
 

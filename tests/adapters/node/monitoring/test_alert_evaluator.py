@@ -18,7 +18,7 @@ from molecule.node.monitoring import alert_evaluator
 from molecule.node.monitoring.alert_evaluator import AlertEvaluator
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.node.replication.proposer import GroupResult
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from tests.adapters.node.gateway_fixture import GatewayFixture

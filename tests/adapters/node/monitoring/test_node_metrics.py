@@ -14,7 +14,7 @@ from molecule.model.naming.ids import ExecutionId, NodeId
 from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.raft.model.configuration import Configuration
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from molecule.node.queries.completion_waiter import CompletionWaiter
+from molecule.node.queries.executions.completion_waiter import CompletionWaiter
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import query_dispatcher

@@ -15,7 +15,7 @@ from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Headroom, Retention
-from molecule.node.queries.completion_waiter import CompletionWaiter
+from molecule.node.queries.executions.completion_waiter import CompletionWaiter
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.storage_rows import snapshot_batch
 from molecule.node.retention.disk_monitor import DiskMonitor

@@ -15,7 +15,7 @@ import pytest
 from molecule.api.http.submissions import result_to_json
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.entry_changes import EntryResult
-from molecule.cluster.state.quota import QUOTA_KIND
+from molecule.cluster.state.records.quota import QUOTA_KIND
 from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.model import operations
@@ -28,8 +28,8 @@ from molecule.node.leader import assignment_messages
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.node.submission import submitter
 from molecule.node.submission.speculator import Speculator
-from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w

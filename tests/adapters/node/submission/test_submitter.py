@@ -8,7 +8,7 @@ import pytest
 
 from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.quota import QUOTA_KIND
+from molecule.cluster.state.records.quota import QUOTA_KIND
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,

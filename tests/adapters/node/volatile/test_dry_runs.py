@@ -22,7 +22,7 @@ from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import VolatileHost
 from molecule.node.workers.request_handler import WorkerStateReader
 from molecule.rehearsal import dry_run
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services

@@ -13,8 +13,8 @@ from molecule.definition import package
 from molecule.engine.protocol.instructions import Finish
 from molecule.model.encoding import payload
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.telemetry import worker_metric_definitions
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics import worker_metric_definitions
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import volatile_executions
 from molecule.worker.attempts.runner import Services

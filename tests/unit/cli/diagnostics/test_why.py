@@ -8,7 +8,7 @@ import pytest
 from molecule.cli.diagnostics import why
 from molecule.model import errors
 from molecule.model.runtime import failure_codes, reason_codes
-from molecule.scheduler import operator_advice
+from molecule.scheduler.explanations import operator_advice
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 

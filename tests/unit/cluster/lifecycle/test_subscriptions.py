@@ -8,7 +8,7 @@ import pytest
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.snapshot import state_decoder, state_encoder
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire

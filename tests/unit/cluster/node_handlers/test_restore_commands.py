@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.restore_records import NOT_ARCHIVED, ArchivedRange
+from molecule.cluster.state.records.restore import NOT_ARCHIVED, ArchivedRange
 from molecule.config import Timing
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import Digest, ProcessName

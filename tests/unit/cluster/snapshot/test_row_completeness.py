@@ -16,15 +16,14 @@ from typing import Any, Final, Literal, NewType, Union, get_args, get_origin, ge
 import pytest
 
 from molecule.cluster.snapshot import state_decoder, state_encoder
-from molecule.cluster.state import (
+from molecule.cluster.state import cluster_state, execution
+from molecule.cluster.state.records import (
     alert,
-    cluster_state,
     collection,
     concurrency_key,
     connection,
     credential,
     dead_letter,
-    execution,
     failover_report,
     key_table,
     leftovers,

@@ -10,7 +10,8 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId
-from molecule.scheduler import planner, wait_causes
+from molecule.scheduler import planner
+from molecule.scheduler.explanations import wait_causes
 from molecule.scheduler.liveness import Liveness
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason

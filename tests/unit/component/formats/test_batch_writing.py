@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from molecule.component.formats import excel_writing
+from molecule.component.formats.excel import writing as excel_writing
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import ReadOptions

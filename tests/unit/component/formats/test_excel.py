@@ -13,7 +13,8 @@ import openpyxl
 import pytest
 import xlsxwriter
 
-from molecule.component.formats import decompression, excel_archive
+from molecule.component.formats import decompression
+from molecule.component.formats.excel import archive as excel_archive
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import (

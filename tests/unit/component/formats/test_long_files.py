@@ -8,11 +8,11 @@ import duckdb
 import pytest
 
 from molecule import scratch_files
-from molecule.component.formats import xml_reading
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
 from molecule.component.formats.streaming.long_files import read_long
+from molecule.component.formats.xml import reading as xml_reading
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
 

@@ -20,7 +20,7 @@ from molecule.component.formats.records import (
     UnreadableInput,
 )
 from molecule.component.formats.writing import write
-from molecule.component.formats.xml_reading import detect_record
+from molecule.component.formats.xml.reading import detect_record
 from molecule.model.errors import InvalidConfig, StepError
 
 ORDERS = b"""<?xml version="1.0"?>

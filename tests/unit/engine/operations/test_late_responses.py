@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.engine.protocol.events import Event, RequestFailed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, PerformRequest

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.resources import credential_names

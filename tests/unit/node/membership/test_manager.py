@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.node_admission import Admission
+from molecule.cluster.state.records.node_admission import Admission
 from molecule.config import Limits, NodeConfig, TlsFiles
 from molecule.model.errors import (
     Draining,

@@ -6,8 +6,9 @@ from pydantic import ValidationError
 from molecule.config import NodeConfig
 from molecule.node.backup.writer_and_key_selection import candidate_voters
 from molecule.node.membership.witness import WitnessPolicy
-from molecule.scheduler import restart_safety, trigger_placement
-from molecule.scheduler.drain_preview import plan_drain
+from molecule.scheduler import trigger_placement
+from molecule.scheduler.explanations import restart_safety
+from molecule.scheduler.explanations.drain_preview import plan_drain
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.node_selection import NodeSelector, NotChosen
 from molecule.wire.v1 import commands_pb2 as wire

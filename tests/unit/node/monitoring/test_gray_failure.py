@@ -7,7 +7,7 @@ from molecule.model.errors import NoLeader
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.node.monitoring.gray_failure import GrayFailureMonitor
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import Replica
 

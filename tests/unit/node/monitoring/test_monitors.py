@@ -6,7 +6,7 @@ from molecule.config import Limits
 from molecule.node.monitoring.conservation_check import ConservationCheck
 from molecule.node.replication.replica import Replica
 from molecule.storage.row_types import Batch, Mark
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from tests.unit.cluster import builders
 
 

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from molecule.node.monitoring.scrape_cache import ScrapeCache
-from molecule.telemetry.exposition import MetricsFormat
+from molecule.telemetry.metrics.exposition import MetricsFormat
 
 
 async def test_however_many_ask_it_takes_no_more_than_a_part_of_a_processor() -> None:

@@ -13,7 +13,7 @@ from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.replication.proposer import GroupResult
-from molecule.telemetry.notification_metrics import NotificationMetrics
+from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w

@@ -14,7 +14,7 @@ from molecule.model.errors import NoLeader, NotFound
 from molecule.node.monitoring.alert_evaluator import notice_for_alert
 from molecule.node.notifications import notifier
 from molecule.node.replication.proposer import GroupResult
-from molecule.telemetry.notification_metrics import NotificationMetrics
+from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS
 from tests.unit.node.notifications.notifier_fixture import Site, make_notification

@@ -6,8 +6,8 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput
-from molecule.node.queries import execution_search
-from molecule.node.queries.execution_search import Scan, Search
+from molecule.node.queries.executions import search as execution_search
+from molecule.node.queries.executions.search import Scan, Search
 from molecule.storage.row_types import HistoryQuery
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica

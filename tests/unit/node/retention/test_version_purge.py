@@ -2,7 +2,7 @@
 
 import orjson
 
-from molecule.cluster.state.access_record import AccessRecord
+from molecule.cluster.state.records.access import AccessRecord
 from molecule.node.access.change_sets import CHANGE_SETS, ChangeSet, Content, ProcessChange
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, stored

@@ -6,7 +6,7 @@ import pytest
 
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.cluster.state.restore_records import Backup
+from molecule.cluster.state.records.restore import Backup
 from molecule.model.errors import Conflict, InvalidProcess, NeedsFinalize
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import CertificateExpiry

@@ -7,7 +7,7 @@ import pytest
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules.executions import stragglers
-from molecule.cluster.state.concurrency_key import KeyName, Straggler
+from molecule.cluster.state.records.concurrency_key import KeyName, Straggler
 from molecule.model.errors import Conflict, MoleculeError, QuorumAtRisk, Unavailable
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName, Token
 from molecule.node.actions.administration import membership

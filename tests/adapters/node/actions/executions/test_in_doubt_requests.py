@@ -4,8 +4,8 @@ import orjson
 
 from molecule.model import operations
 from molecule.node.operation_handlers import View, find_handlers
-from molecule.node.queries.executions import ExecutionQueries
-from molecule.node.queries.in_doubt_requests import InDoubtRequestQueries
+from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries
+from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import OneNode
 

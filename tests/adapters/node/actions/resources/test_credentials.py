@@ -7,7 +7,7 @@ import pytest
 
 from molecule.api.http.retry import should_retry
 from molecule.cli.local.cluster_folder import new_master_key
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
 from molecule.model.errors import (
     Conflict,

@@ -18,7 +18,7 @@ from molecule.model.errors import (
 )
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.replication.proposer import GroupResult
-from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w

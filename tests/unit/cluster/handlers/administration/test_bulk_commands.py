@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.handlers.administration import bulk_commands
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica, reason
 from tests.unit.cluster.state.test_operator_controls import restored

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.state import operator_controls
+from molecule.cluster.state.records import operator_controls
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica
 from tests.unit.cluster.state.test_operator_controls import restored

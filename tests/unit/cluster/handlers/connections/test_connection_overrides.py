@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.scheduler import wait_causes
+from molecule.scheduler.explanations import wait_causes
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason
 from tests.unit.cluster.rules.scheduling.test_connection_gates import (

@@ -7,7 +7,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.rules.data import item_queues
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason
 from tests.unit.cluster.node_handlers.test_restore_commands import check

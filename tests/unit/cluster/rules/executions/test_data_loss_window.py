@@ -5,7 +5,7 @@ from typing import Any
 
 from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.queue_item import Item, QueueName
+from molecule.cluster.state.records.queue_item import Item, QueueName
 from molecule.model.naming import execution_ids, queue_names
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

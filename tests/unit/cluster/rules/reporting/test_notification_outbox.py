@@ -5,7 +5,7 @@ from typing import Any
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.snapshot import state_decoder, state_encoder
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.notification import PendingNotification, RouteDelivery
+from molecule.cluster.state.records.notification import PendingNotification, RouteDelivery
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica, reason
 

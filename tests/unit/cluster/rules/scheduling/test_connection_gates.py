@@ -7,12 +7,12 @@ from molecule.cluster.invariants import state_checks
 from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.cluster.state.connection import Connection
+from molecule.cluster.state.records.connection import Connection
 from molecule.config import Limits
 from molecule.model import instants
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.scheduler import execution_explanation, wait_causes
+from molecule.scheduler.explanations import execution_explanation, wait_causes
 from molecule.scheduler.gate_releases import plan_releases
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason

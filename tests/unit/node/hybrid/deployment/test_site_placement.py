@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.records.access import AccessRecord
 from molecule.model.hybrid.deployment import ReachRequest, Verdict
 from molecule.model.network.dependencies import Endpoint
 from molecule.model.network.probes import ProbeResult

@@ -6,7 +6,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.rules.data import site_streams
 from molecule.cluster.rules.data.site_streams import Outbox
-from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.views import site_outbox_views
 from molecule.model.naming.site_addresses import Target
 from molecule.node.hybrid.events import batches

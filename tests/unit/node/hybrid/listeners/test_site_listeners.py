@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.records.listener import Listener
 from molecule.config import Limits
 from molecule.model.errors import Forbidden, NotFound, Unauthenticated
 from molecule.model.hybrid.listeners import ListenerCall, RoutesQuery

@@ -8,7 +8,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.api.hybrid.site_shapes import SiteAlertPage
 from molecule.node.access import visibility
 from molecule.node.hybrid.monitoring import metrics, site_lists, site_views
-from molecule.telemetry.site_metrics import SiteMetrics
+from molecule.telemetry.metrics.site_metrics import SiteMetrics
 from tests.fakes.metric_values import figure
 from tests.unit.cluster.builders import NOW_MS
 from tests.unit.node.hybrid.monitoring.hub import Hub

@@ -1,0 +1,1 @@
+"""Endpoints for operating the cluster itself: nodes, membership, backups and upgrades."""

@@ -1,0 +1,411 @@
+"""Turn a Boomi process, which is a graph of shapes, into nested lists of steps.
+
+Each path runs to its end inside the block that started it, so shapes that several paths share are
+repeated. Invariant: every shape gets a report entry, and every reachable shape that is not fully
+translated is covered by a placeholder step.
+"""
+
+from collections import Counter
+from dataclasses import replace
+from typing import Any, Final
+from xml.etree.ElementTree import Element
+
+from molecule.boomi import connector_steps, data_shapes, maps
+from molecule.boomi.export_reader import Component
+from molecule.boomi.jsonata_text import quote
+from molecule.boomi.translation import (
+    Names,
+    PathState,
+    ReportEntry,
+    Status,
+    Step,
+    Translation,
+    UntranslatableError,
+    child,
+    is_set,
+    refuse_other_options,
+)
+from molecule.boomi.values import Values, comparison, template
+from molecule.definition.syntax.unsupported_features import PLACEHOLDER_STEP
+
+STEPS_MAX: Final = 500
+NESTING_MAX: Final = 10
+_SUGGESTIONS: Final = {
+    "doccacheload": "use `cache.put` or `table.put`, or `join` the two lists",
+    "doccacheretrieve": "use `cache.get` or `table.get`, or `join` the two lists",
+    "doccacheremove": "use `cache.remove`",
+    "businessrules": "use `validate` with `rules`",
+    "cleanse": "use `map` to repair and `validate` to reject",
+    "processroute": "use `route` with a `call` in each path",
+    "findchanges": "use `diff`",
+    "programcmd": "use `sql.execute`, `script` or `http.request`",
+    "tradingpartneraction": "use the X12 or EDIFACT format with a file or HTTP step",
+}
+_Lines = list[tuple[str, str]]
+"""A shape's outgoing lines, as their identifiers and the names of their target shapes."""
+
+
+class ProcessTranslator:
+    """Translates one process and reports on each of its shapes."""
+
+    def __init__(self, component: Component, translation: Translation) -> None:
+        self._component, self._translation = component, translation
+        self._all = component.body.findall("shapes/shape")
+        self._shapes = {shape.get("name", ""): shape for shape in reversed(self._all)}
+        self._ids = Names()
+        self._visited: set[Element] = set()
+        self._findings: dict[Element, list[tuple[Status, str, str]]] = {}
+        self._trigger: Step = {"type": "manual"}
+        # A subprocess shares its caller's process properties, and may set them again.
+        self._assignments = Counter(
+            element.get("propertyId", "")
+            for other in translation.components.values()
+            if other is component or other.id in translation.called
+            for element in other.body.iter("documentproperty")
+        )
+
+    def translate(self) -> dict[str, Any]:
+        """Return the content of the process file."""
+        body = self._component.body
+        starts = [shape for shape in self._all if shape.get("shapetype") == "start"]
+        if len(starts) == 1 and len(self._shapes) == len(self._all):
+            start = starts[0].get("name", "")
+            steps = self._path(start, PathState(), frozenset())
+            reachable = self._reachable(start)
+        else:
+            reason = "the process needs one Start shape and distinct shape names"
+            error = UntranslatableError(reason, "repair it in Boomi and import again")
+            steps, reachable = [self._placeholder(body, error)], set(self._shapes)
+        self._report(reachable)
+        process: dict[str, Any] = {
+            "molecule": 1,
+            "process": self._translation.names[self._component.id],
+            "description": f"Imported from the Boomi process {self._component.name}.",
+            "trigger": self._trigger,
+        }
+        if self._trigger["type"] != "called" and body.get("allowSimultaneous") == "false":
+            process["options"] = {"overlap": "queue"}
+        return process | {"steps": steps}
+
+    def _path(self, name: str, state: PathState, seen: frozenset[str]) -> list[Step]:
+        steps: list[Step] = []
+        while name:
+            shape = self._shapes.get(name)
+            if shape is None or name in seen:
+                reason = f"a line leads to {name}, which is " + (
+                    "missing" if shape is None else "earlier on the same path"
+                )
+                error = UntranslatableError(reason, "write a loop with `repeat` or `http.paginate`")
+                culprit = self._component.body if shape is None else shape
+                return [*steps, self._placeholder(culprit, error)]
+            if len(self._ids) >= STEPS_MAX or state.depth > NESTING_MAX:
+                reason = f"the process exceeds {STEPS_MAX} steps or {NESTING_MAX} nested blocks"
+                error = UntranslatableError(reason, "move the rest into a subprocess")
+                return [*steps, self._placeholder(shape, error)]
+            seen |= {name}
+            self._visited.add(shape)
+            lines = _lines(shape)
+            try:
+                new, state, name = self._shape(shape, lines, state, seen)
+            except UntranslatableError as error:
+                new, state, name = [self._placeholder(shape, error)], _unparsed(state), ""
+                if len(lines) == 1:
+                    name = lines[0][1]
+                elif lines:
+                    new[0]["paths"] = self._paths(lines, state, seen)
+            steps += new
+            if not name and len(lines) > 1:
+                return steps
+        if not steps or steps[-1]["type"] not in {"stop", "return", "raise", PLACEHOLDER_STEP}:
+            steps.append({"id": self._ids.allocate("end", ""), "type": "stop"})
+        return steps
+
+    def _nested(self, name: str, state: PathState, seen: frozenset[str]) -> list[Step]:
+        return self._path(name, replace(state, depth=state.depth + 1), seen)
+
+    def _paths(self, lines: _Lines, state: PathState, seen: frozenset[str]) -> dict[str, Any]:
+        names = Names()
+        return {
+            names.allocate(f"path {label}", ""): self._nested(target, state, seen)
+            for label, target in lines
+        }
+
+    def _shape(
+        self, shape: Element, lines: _Lines, state: PathState, seen: frozenset[str]
+    ) -> tuple[list[Step], PathState, str]:
+        """Return a shape's steps, the state after them, and the next shape on the same path."""
+        kind = shape.get("shapetype", "")
+        if kind == "branch":
+            lines = sorted(lines, key=lambda line: (len(line[0]), line[0]))
+            if len(lines) <= 1:
+                return [], state, lines[0][1] if lines else ""
+            # The last path follows the block, where it may return documents.
+            id_ = self._id(shape)
+            paths = self._paths(lines[:-1], replace(state, in_branch=True), seen)
+            return [{"id": id_, "type": "branch", "paths": paths}], state, lines[-1][1]
+        if kind in {"decision", "route", "catcherrors"}:
+            return self._block(shape, lines, state, seen), state, ""
+        if len(lines) > 1:
+            raise self._unknown(kind)
+        items, state = self._linear(shape, state, continues=bool(lines))
+        steps = [
+            self._placeholder(shape, item)
+            if isinstance(item, UntranslatableError)
+            else self._identify(shape, item)
+            for item in items
+        ]
+        return steps, state, lines[0][1] if lines else ""
+
+    def _block(
+        self, shape: Element, lines: _Lines, state: PathState, seen: frozenset[str]
+    ) -> list[Step]:
+        options = child(shape, "configuration/*")
+        values = Values(self._translation, state)
+        targets = dict(lines)
+        routes = options.findall("routevalues/routevalue")
+        labels = {"decision": {"true", "false"}, "catcherrors": {"default", "error"}}.get(
+            options.tag, {"default", *(route.get("key", "") for route in routes)}
+        )
+        if len(targets) != len(lines) or not labels.issuperset(targets):
+            raise UntranslatableError("the outgoing lines are not labelled", "connect them again")
+
+        def path(label: str, path_state: PathState = state) -> list[Step]:
+            return self._nested(targets.get(label, ""), path_state, seen)
+
+        if options.tag == "decision":
+            operands = [values.parameter(item) for item in options.findall("decisionvalue")]
+            if len(operands) != len(("left", "right")):
+                raise UntranslatableError("the decision needs two values", "use `decision`")
+            condition = comparison(options.get("comparison", ""), *operands)
+            step: Step = {"id": self._id(shape), "type": "decision", "if": condition}
+            return [step | {"then": path("true"), "else": path("false")}]
+        if options.tag == "catcherrors":
+            steps = []
+            if is_set(options.get("retryCount")):
+                reason = f"Try/Catch repeats its whole path up to {options.get('retryCount')} times"
+                error = UntranslatableError(reason, "set `retry` on the steps that may fail")
+                steps.append(self._placeholder(shape, error))
+            if options.get("catchAll") != "true":
+                reason = "Try/Catch catches only document errors, but `try` catches all errors"
+                error = UntranslatableError(reason, "list the `errors` that `catch` should handle")
+                steps.append(self._placeholder(shape, error))
+            step = {"id": self._id(shape), "type": "try", "each": True}
+            step["body"] = path("default", replace(state, in_try=True))
+            catch: Step = {"steps": path("error", replace(state, in_catch=True))}
+            return [*steps, step | {"catch": [catch]}]
+        value = values.parameter(child(options, "routeproperty"))
+        conditions = [
+            comparison(route.get("qualifier", ""), value, quote(route.get("value", "")))
+            for route in routes
+        ]
+        id_, names = self._id(shape), Names()
+        paths = {
+            names.allocate(route.get("name", ""), "path"): {
+                "if": condition,
+                "steps": path(route.get("key", "")),
+            }
+            for route, condition in zip(routes, conditions, strict=True)
+        }
+        return [{"id": id_, "type": "route", "paths": paths, "default": path("default")}]
+
+    def _linear(
+        self, shape: Element, state: PathState, *, continues: bool
+    ) -> tuple[list[Step | UntranslatableError], PathState]:
+        options = child(shape, "configuration/*")
+        values = Values(self._translation, state)
+        match kind := shape.get("shapetype", ""):
+            case "start":
+                return self._start(shape, options, state)
+            case "connectoraction":
+                return self._connector(options, state)
+            case "map":
+                body = self._translation.require(options.get("mapId"), "map").body
+                items, parsed = maps.translate(body, values)
+                return items, replace(state, parsed=parsed)
+            case "message":
+                step, parsed = data_shapes.message(options, values)
+                return [step], replace(state, parsed=parsed)
+            case "documentproperties" | "dataprocess":
+                return self._operations(options, state)
+            case "notify":
+                return [data_shapes.notify(options, values)], state
+            case "exception":
+                refuse_other_options(options.attrib, "title stopsingledoc")
+                text = options.findtext("exMessage") or options.get("title") or "Exception"
+                message = template(values.message(text, options.findall("exParameters/*")))
+                step = {"type": "raise", "code": "EXCEPTION", "message": message}
+                if is_set(options.get("stopsingledoc")) and not state.in_try:
+                    step["on_error"] = "fail_document"
+                return [step], state
+            case "processcall":
+                return [self._call(options, continues=continues)], _unparsed(state)
+            case "returndocuments":
+                if state.in_branch:
+                    reason = "documents are returned from a branch path other than the last"
+                    raise UntranslatableError(reason, "use `take` or `into` on the branch")
+                return [{"type": "return"}], state
+            case "stop":
+                ends_all = options.get("continue") == "false"
+                return [{"type": "stop"} | ({"what": "execution"} if ends_all else {})], state
+            case "flowcontrol":
+                raise UntranslatableError(
+                    f"Flow Control runs batches of {options.get('forEachCount', '0')} "
+                    f"in {options.get('chunks', '0')} threads",
+                    "put the following steps in a `foreach` with `size` and `concurrency`",
+                )
+        raise self._unknown(kind)
+
+    def _start(
+        self, shape: Element, options: Element, state: PathState
+    ) -> tuple[list[Step | UntranslatableError], PathState]:
+        if options.get("actionType", "").lower() == "listen":
+            if options.get("connectorType") != "wss":
+                reason = f"the listener {options.get('connectorType', options.tag)} is unknown"
+                raise UntranslatableError(reason, "replace the `manual` trigger")
+            return [], self._listener(shape, options, state)
+        if self._component.id in self._translation.called:
+            self._trigger = {"type": "called"}
+        else:
+            self._review(shape, "schedules are not part of an export", "add a `schedule` trigger")
+        if options.tag in {"noaction", "passthroughaction"}:
+            return [], state
+        return self._connector(options, state)
+
+    def _listener(self, shape: Element, options: Element, state: PathState) -> PathState:
+        operation = self._translation.require(options.get("operationId"), "operation")
+        listen = child(operation.body, "Configuration/WebServicesServerListenAction")
+        input_type, name = listen.get("inputType", "none"), listen.get("objectName", "")
+        if input_type not in {"none", "singlejson"} or not name.replace("_", "").isalnum():
+            reason = f"the listener {name} takes {input_type}"
+            raise UntranslatableError(reason, "use the `http.listen` trigger")
+        self._trigger = {
+            "type": "http.listen",
+            "method": "GET" if input_type == "none" else "POST",
+            "path": f"/{listen.get('operationType', '').lower()}{name[0].upper()}{name[1:]}",
+        }
+        self._review(
+            shape,
+            "the listener has a new URL, needs an API token, and responds with a JSON list",
+            "update the callers, or set `auth` and add a `respond` step",
+        )
+        return replace(state, parsed=input_type == "singlejson")
+
+    def _connector(
+        self, options: Element, state: PathState
+    ) -> tuple[list[Step | UntranslatableError], PathState]:
+        try:
+            steps, parsed = connector_steps.translate(options, Values(self._translation, state))
+        except UntranslatableError as error:
+            action = f"{options.get('connectorType', options.tag)} {options.get('actionType', '')}"
+            raise UntranslatableError(f"{action}: {error.reason}", error.suggestion) from None
+        return [*steps], replace(state, parsed=parsed)
+
+    def _operations(
+        self, options: Element, state: PathState
+    ) -> tuple[list[Step | UntranslatableError], PathState]:
+        """Translate each operation of a Set Properties or Data Process shape separately."""
+        items: list[Step | UntranslatableError] = []
+        for element in options:
+            values = Values(self._translation, state)
+            id_ = element.get("propertyId", "")
+            try:
+                if options.tag == "dataprocess":
+                    steps, parsed = data_shapes.data_process(element, values)
+                    items += steps
+                    state = replace(state, parsed=parsed)
+                else:
+                    items.append(data_shapes.set_property(element, values))
+            except UntranslatableError as error:
+                items.append(error)
+                state = _unparsed(state)
+            # Boomi's documents share one value of a process property. Here each has its own copy,
+            # so the results are equal only for a constant.
+            is_constant = self._assignments[id_] == 1 and all(
+                source.get("valueType") in {"static", "execution"}
+                for source in element.findall("sourcevalues/*")
+            )
+            if id_.startswith("connector.") or is_constant:
+                state = replace(state, properties=state.properties | {id_})
+        return items, state
+
+    def _call(self, options: Element, *, continues: bool) -> Step:
+        process = self._translation.require(options.get("processId"), "process")
+        if options.get("wait") == "false" or options.get("abort") == "false":
+            reason = f"the call of {process.name} does not wait, or ignores failures"
+            raise UntranslatableError(reason, "use `dispatch`, or `call` inside `try`")
+        if options.find("parameters/*") is not None:
+            raise UntranslatableError("the call has parameters", "use `set`, then `call`")
+        returns = process.body.findall("shapes/shape[@shapetype='returndocuments']")
+        if continues and len(returns) > 1:
+            reason = f"{process.name} has several Return Documents shapes"
+            raise UntranslatableError(reason, "use `call`, then `route` on a property")
+        if process.body.find("shapes/shape/configuration/passthroughaction") is None:
+            reason = f"{process.name} does not start with Data Passthrough"
+            raise UntranslatableError(reason, "use `call`, and decide how often it should run")
+        return {"type": "call", "process": self._translation.names[process.id]}
+
+    def _unknown(self, kind: str) -> UntranslatableError:
+        suggestion = _SUGGESTIONS.get(kind, "see the Boomi tables in docs/reference/patterns.md")
+        return UntranslatableError(f"this {kind} shape has no translation", suggestion)
+
+    def _id(self, shape: Element) -> str:
+        return self._ids.allocate(shape.get("userlabel") or shape.get("shapetype") or "", "step")
+
+    def _identify(self, shape: Element, step: Step) -> Step:
+        identified = {"id": self._id(shape), **step}
+        if "steps" in step:
+            identified["steps"] = [self._identify(shape, inner) for inner in step["steps"]]
+        return identified
+
+    def _placeholder(self, shape: Element, error: UntranslatableError) -> Step:
+        finding: tuple[Status, str, str] = ("untranslated", error.reason, error.suggestion)
+        self._findings.setdefault(shape, []).append(finding)
+        was = f"Boomi {shape.get('shapetype', 'process')} {shape.get('name', '')}".strip()
+        return {
+            "id": self._id(shape),
+            "type": PLACEHOLDER_STEP,
+            "was": f"{was} ({label})" if (label := shape.get("userlabel")) else was,
+            "reason": error.reason,
+            "suggestion": error.suggestion,
+        }
+
+    def _review(self, shape: Element, reason: str, suggestion: str) -> None:
+        self._findings.setdefault(shape, []).append(("review", reason, suggestion))
+
+    def _reachable(self, start: str) -> set[str]:
+        reached, pending = set(), [start]
+        while pending:
+            name = pending.pop()
+            if name in self._shapes and name not in reached:
+                reached.add(name)
+                pending += [target for _, target in _lines(self._shapes[name])]
+        return reached
+
+    def _report(self, reachable: set[str]) -> None:
+        component = self._translation.names[self._component.id]
+        for shape in [self._component.body, *self._all]:
+            name, findings = shape.get("name", ""), self._findings.get(shape, [])
+            if not findings and shape is not self._component.body:
+                if shape in self._visited:
+                    findings = [("translated", "", "")]
+                elif name in reachable:
+                    reason = "it follows a placeholder that ends the translation"
+                    findings = [("untranslated", reason, "resolve that placeholder")]
+                else:
+                    findings = [("unused", "no line leads to it from the Start shape", "")]
+            self._translation.entries += [
+                ReportEntry(component, name, shape.get("shapetype", "process"), *finding)
+                for finding in dict.fromkeys(findings)
+            ]
+
+
+def _lines(shape: Element) -> _Lines:
+    return [
+        (point.get("identifier", ""), point.get("toShape", ""))
+        for point in shape.findall("dragpoints/dragpoint")
+        if point.get("toShape", "") not in {"", "unset"}
+    ]
+
+
+def _unparsed(state: PathState) -> PathState:
+    return replace(state, parsed=False)

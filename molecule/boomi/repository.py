@@ -1,0 +1,165 @@
+"""Translate all components of an export into the files of a repository, without I/O."""
+
+import csv
+import io
+from collections.abc import Sequence
+from dataclasses import astuple
+from typing import Any, Final
+
+import yaml
+
+from molecule.boomi import connections
+from molecule.boomi.export_reader import Component
+from molecule.boomi.processes import ProcessTranslator
+from molecule.boomi.translation import (
+    Names,
+    ReportEntry,
+    Status,
+    Translation,
+    UntranslatableError,
+)
+from molecule.boomi.values import FUNCTIONS
+
+REPORT_FILE: Final = "boomi-report.md"
+_SECTIONS: Final[dict[Status, str]] = {
+    "untranslated": "Not translated",
+    "review": "Translated, to review",
+    "unused": "Not used by any translated step",
+    "translated": "Translated",
+}
+_CONNECTION_NOTES: Final = {
+    "sftp": "write the server's host key to the `known_hosts` file",
+    "ftp": "TLS is required unless you set `tls: off`",
+    "mail": "TLS is required unless you set `tls: off`",
+    "file": "the folder must exist on every node, and files are read and written as UTF-8 text",
+    "sql": "each row is one document, and each write is its own transaction",
+}
+
+
+def translate(components: Sequence[Component], other_files: Sequence[str]) -> Translation:
+    """Return the repository's files, including the report, and the report's entries."""
+    names: dict[str, Names] = {}
+    translation = Translation(
+        {component.id: component for component in components},
+        {
+            component.id: names.setdefault(component.type, Names()).allocate(
+                component.name, "unnamed"
+            )
+            for component in components
+        },
+    )
+    translation.called = {
+        call.get("processId", "") for item in components for call in item.body.iter("processcall")
+    }
+    for component in components:
+        if component.type == "process":
+            process = ProcessTranslator(component, translation).translate()
+            translation.files[f"processes/{process['process']}.yaml"] = _yaml(process)
+    addresses: dict[str, Any] = {}
+    for component in components:
+        name = translation.names[component.id]
+        if component.type == "connector-settings":
+            translation.entries.append(_connection(component, name, translation, addresses))
+        elif component.type == "crossref":
+            translation.files[f"tables/{name}.csv"] = _table(component)
+            translation.entries.append(ReportEntry(name, "", component.type, "translated"))
+        elif component.type != "process" and component.id not in translation.used:
+            reason = "only an untranslated shape, or none, refers to it"
+            translation.entries.append(ReportEntry(name, "", component.type, "unused", reason))
+    translation.entries += [
+        ReportEntry(name, "", "file", "unused", "it contains no component") for name in other_files
+    ]
+    environment = {"environment": "dev"} | ({"connections": addresses} if addresses else {})
+    translation.files["environments/dev.yaml"] = _yaml(environment)
+    for name, source in FUNCTIONS.items():
+        translation.files[f"functions/{name}.jsonata"] = source
+    translation.files[REPORT_FILE] = _report(translation.entries)
+    return translation
+
+
+def count_shapes(entries: Sequence[ReportEntry]) -> dict[str, int]:
+    """Count the shapes by outcome. A shape with any untranslated part is untranslated."""
+    shapes: dict[str, set[tuple[str, str]]] = {status: set() for status in _SECTIONS}
+    for entry in entries:
+        if entry.shape:
+            shapes[entry.status].add((entry.component, entry.shape))
+    return {
+        "translated": len((shapes["translated"] | shapes["review"]) - shapes["untranslated"]),
+        "untranslated": len(shapes["untranslated"]),
+        "unused": len(shapes["unused"]),
+    }
+
+
+def _connection(
+    component: Component, name: str, translation: Translation, addresses: dict[str, Any]
+) -> ReportEntry:
+    try:
+        connection = connections.translate(component, name)
+    except UntranslatableError as error:
+        return ReportEntry(name, "", "connection", "untranslated", error.reason, error.suggestion)
+    content: dict[str, Any] = {"connection": name, "connector": connection.connector}
+    if connection.options:
+        content["options"] = connection.options
+    translation.files[f"connections/{name}.yaml"] = _yaml(content)
+    addresses[name] = connection.settings
+    notes = [note] if (note := _CONNECTION_NOTES.get(connection.connector)) else []
+    if connection.settings.keys() & {"credential", "password", "key"}:
+        notes.append(f"run `molecule credential set {name} --environment dev`")
+    reason = "secrets, timeouts, pool sizes and environment extensions are not imported"
+    return ReportEntry(name, "", "connection", "review", reason, "; ".join(notes))
+
+
+def _table(component: Component) -> str:
+    """Return a cross-reference table as CSV, with a row number if the first column repeats."""
+    header = [item.text or "" for item in component.body.findall("ColumnHeaders/*")]
+    rows = [
+        [cells.get(str(index), "") for index in range(len(header))]
+        for row in component.body.findall("Rows/row")
+        for cells in [{cell.get("colIdx"): cell.get("value", "") for cell in row.iter("ref")}]
+    ]
+    if len({row[0] for row in rows if row and row[0]}) != len(rows):
+        header = ["row_number", *header]
+        rows = [[str(number), *row] for number, row in enumerate(rows, 1)]
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows([header, *rows])
+    return text.getvalue()
+
+
+def _report(entries: Sequence[ReportEntry]) -> str:
+    counts = ", ".join(f"{count} {status}" for status, count in count_shapes(entries).items())
+    lines = ["# Boomi import report", "", f"Shapes: {counts}."]
+    for status, title in _SECTIONS.items():
+        rows = [
+            (component, shape, kind, reason, suggestion)
+            for component, shape, kind, outcome, reason, suggestion in map(astuple, entries)
+            if outcome == status
+        ]
+        if rows:
+            lines += ["", f"## {title}", "", "| Component | Shape | Type | Reason | Suggestion |"]
+            lines.append("|---|---|---|---|---|")
+            lines += [f"| {' | '.join(map(_cell, row))} |" for row in rows]
+    return "\n".join(lines) + "\n"
+
+
+def _cell(text: str) -> str:
+    return " ".join(text.split()).replace("|", "\\|").replace("<", "&lt;").replace("[", "\\[")
+
+
+class _Dumper(yaml.SafeDumper):
+    def ignore_aliases(self, data: Any) -> bool:  # noqa: ARG002
+        return True
+
+    def increase_indent(self, flow: bool = False, indentless: bool = False) -> None:  # noqa: ARG002, FBT001, FBT002
+        super().increase_indent(flow, indentless=False)
+
+    def represent_str(self, data: str) -> yaml.ScalarNode:
+        # YAML 1.2 reads more strings as numbers than PyYAML does, such as 1e3.
+        style = "|" if "\n" in data else "'" if data[:1] in tuple("+-.0123456789") else None
+        return self.represent_scalar("tag:yaml.org,2002:str", data, style=style)
+
+
+_Dumper.add_representer(str, _Dumper.represent_str)
+
+
+def _yaml(content: Any) -> str:
+    return yaml.dump(content, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=120)

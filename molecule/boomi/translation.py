@@ -1,0 +1,128 @@
+"""The state that all translators share, and their way to refuse a construct."""
+
+import re
+import unicodedata
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
+from xml.etree.ElementTree import Element
+
+from molecule.boomi.export_reader import Component
+
+Step = dict[str, Any]
+Status = Literal["translated", "untranslated", "review", "unused"]
+
+SECRET_NAME: Final = re.compile(
+    r"passw|pwd|secret|token|authorization|api.?key|subscription.?key|private.?key|cookie|appid",
+    re.IGNORECASE,
+)
+CREDENTIAL_HINT: Final = (
+    "store it with `molecule credential set`, and use it in a connection's `auth`"
+)
+_UNSET: Final = frozenset({"", "false", "0", "-1", "none", "null", "na"})
+
+
+class UntranslatableError(Exception):
+    """A construct has no translation that behaves in the same way."""
+
+    def __init__(self, reason: str, suggestion: str) -> None:
+        super().__init__(reason)
+        self.reason = reason
+        self.suggestion = suggestion
+
+
+@dataclass(frozen=True, slots=True)
+class ReportEntry:
+    """The outcome for one shape, or for a whole component if `shape` is empty."""
+
+    component: str
+    shape: str
+    type: str
+    status: Status
+    reason: str = ""
+    suggestion: str = ""
+
+
+class Names:
+    """Allocates distinct names that are valid for files, processes and steps."""
+
+    def __init__(self) -> None:
+        self._taken: set[str] = set()
+
+    def __len__(self) -> int:
+        return len(self._taken)
+
+    def allocate(self, title: str, fallback: str) -> str:
+        plain = unicodedata.normalize("NFKD", title).encode("ascii", "ignore").decode().lower()
+        base = re.sub(r"[^a-z0-9]+", "-", plain)[:48].strip("-") or fallback
+        name, number = base, 1
+        while name in self._taken:
+            number += 1
+            name = f"{base}-{number}"
+        self._taken.add(name)
+        return name
+
+
+@dataclass(slots=True)
+class Translation:
+    """The components of an export, and the files and report entries produced so far."""
+
+    components: dict[str, Component]
+    names: dict[str, str]
+    """The repository name of each component, by component ID."""
+    files: dict[str, str] = field(default_factory=dict)
+    entries: list[ReportEntry] = field(default_factory=list)
+    used: set[str] = field(default_factory=set)
+    called: set[str] = field(default_factory=set)
+    """The IDs of the processes that a Process Call shape names."""
+
+    def require(self, id_: str | None, kind: str) -> Component:
+        """Return a referenced component, which must be part of the export."""
+        if id_ not in self.components:
+            raise UntranslatableError(
+                f"the {kind} {id_ or '(no ID)'} is not in the export", "export it and import again"
+            )
+        self.used.add(id_)
+        return self.components[id_]
+
+
+@dataclass(frozen=True, slots=True)
+class PathState:
+    """The facts that hold for every document at one point of a process."""
+
+    parsed: bool = False
+    """Whether the document is known to be a JSON value. Otherwise it may be a string."""
+    properties: frozenset[str] = frozenset()
+    """The IDs of the process and connector properties that can be read from the document."""
+    in_branch: bool = False
+    in_try: bool = False
+    in_catch: bool = False
+    depth: int = 0
+
+
+def is_set(value: str | None) -> bool:
+    """Return whether an option has a value other than Boomi's spellings of "off"."""
+    return (value or "").strip().lower() not in _UNSET
+
+
+def refuse_other_options(options: Mapping[str, str], handled: str) -> None:
+    """Refuse each option that is set and is not among the space-separated `handled` names."""
+    others = [name for name in options if is_set(options[name]) and name not in handled.split()]
+    if others:
+        raise UntranslatableError(
+            f"these options have no translation: {', '.join(others)}",
+            "write the step yourself, or turn the options off in Boomi and import again",
+        )
+
+
+def child(element: Element, path: str) -> Element:
+    """Return a required descendant."""
+    found = element.find(path)
+    if found is None:
+        raise UntranslatableError(f"{element.tag} has no {path}", "configure it and import again")
+    return found
+
+
+def generic_fields(element: Element) -> dict[str, str]:
+    """Return the `field` values of a connection or operation built with Boomi's connector SDK."""
+    return {item.get("id", ""): item.get("value", "") for item in element.findall("field")}

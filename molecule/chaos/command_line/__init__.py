@@ -1,0 +1,1 @@
+"""The `molecule chaos` commands, which the CLI loads by name."""

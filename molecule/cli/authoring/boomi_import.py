@@ -1,0 +1,54 @@
+"""The `molecule import boomi` command."""
+
+from pathlib import Path
+from typing import Annotated
+
+from cyclopts import App, Parameter
+
+from molecule.boomi import repository
+from molecule.boomi.export_reader import ExportError, read_export
+from molecule.cli.client import output
+from molecule.cli.client.failures import Failure
+
+app = App(name="import", help="Translate another product's integrations into process files.")
+
+
+@app.command
+def boomi(
+    path: Annotated[Path, Parameter(help="Exported component XML: a file, folder or zip archive.")],
+    *,
+    folder: Annotated[
+        Path,
+        Parameter(
+            name=["--folder", "-f"],
+            help="Repository folder, created if needed. Default: the current folder.",
+        ),
+    ] = Path(),
+    overwrite: Annotated[bool, Parameter(help="Replace existing files that differ.")] = False,
+) -> None:
+    """Translate exported Boomi components, and report what needs manual work."""
+    try:
+        translation = repository.translate(*read_export(path))
+    except ExportError as error:
+        raise Failure(str(error), why=error.why, hint=error.hint) from None
+    files = {folder / name: text.encode() for name, text in sorted(translation.files.items())}
+    changed = [
+        str(file)
+        for file, content in files.items()
+        if file.exists() and file.read_bytes() != content
+    ]
+    if changed and not overwrite:
+        raise Failure(
+            f"nothing was written, to avoid overwriting {output.pluralize(len(changed), 'file')}",
+            why=", ".join(changed[:10]),
+            hint="choose another --folder, or pass --overwrite",
+        )
+    for file, content in files.items():
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(content)
+        print(file)
+    counts = repository.count_shapes(translation.entries)
+    output.print_status(f"shapes: {', '.join(f'{n} {status}' for status, n in counts.items())}")
+    output.print_status(
+        f"read {folder / repository.REPORT_FILE}, then run: molecule process lint {folder}"
+    )

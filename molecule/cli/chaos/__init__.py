@@ -1,1 +1,0 @@
-"""The `chaos` and `demo` commands, which inject faults into a cluster."""

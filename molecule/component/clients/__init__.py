@@ -1,0 +1,1 @@
+"""The protocols through which components use the cluster's own state and services."""

@@ -1,0 +1,39 @@
+"""Parse the `layout` field of the XML format."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from molecule.component.formats.settings_reader import SettingsReader
+from molecule.component.formats.xml.names import XmlNames
+
+
+@dataclass(frozen=True, slots=True)
+class XmlLayout:
+    """XML settings. `record` is the record element's path, or a name that matches at any depth."""
+
+    record: tuple[str, ...]
+    names: XmlNames = field(default_factory=XmlNames)
+    lists: frozenset[str] = frozenset()
+    """The elements that are always read as lists, even if they occur once."""
+    order: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The order in which children are written, by parent element name."""
+
+
+def xml_layout(settings: SettingsReader) -> XmlLayout:
+    settings.reject_unknown("record", "lists", "namespace", "namespaces", "order")
+    record = tuple(settings.text("record").split("/"))
+    if not all(record):
+        raise settings.error(
+            "record", "must be an element name, or a path from the root such as orders/order"
+        )
+    namespaces = {}
+    if settings.has("namespaces"):
+        inner = settings.nested("namespaces")
+        namespaces = {prefix: inner.text(prefix) for prefix in inner.names()}
+    default = settings.text("namespace") if settings.has("namespace") else ""
+    order = {}
+    if settings.has("order"):
+        inner = settings.nested("order")
+        order = {name: inner.texts(name) for name in inner.names()}
+    lists = frozenset(settings.texts("lists") if settings.has("lists") else ())
+    return XmlLayout(record, XmlNames(namespaces, default), lists, order)

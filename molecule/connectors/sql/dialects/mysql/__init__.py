@@ -1,0 +1,1 @@
+"""The MariaDB and MySQL parts of the `sql` connector."""

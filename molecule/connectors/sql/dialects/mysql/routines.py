@@ -1,0 +1,101 @@
+"""Call stored functions and procedures in MariaDB and MySQL."""
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
+from molecule.connectors.sql.dialects.mysql.values import column_value
+from molecule.expression.expression import data_error
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import CursorResult
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_ROUTINE: Final = """
+    SELECT r.routine_type AS kind, p.parameter_name AS name, p.parameter_mode AS mode,
+        p.dtd_identifier AS declared
+    FROM information_schema.routines r
+    LEFT JOIN information_schema.parameters p
+        ON p.specific_schema = r.routine_schema AND p.specific_name = r.specific_name
+        AND p.routine_type = r.routine_type AND p.ordinal_position > 0
+    WHERE r.routine_schema = coalesce(:schema, database()) AND r.routine_name = :name
+    ORDER BY r.routine_type, p.ordinal_position
+"""
+
+
+async def call(
+    connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+) -> "CursorResult[Any]":
+    """Call a routine and return its first result set, or else its OUT parameters.
+
+    Every parameter that is not OUT requires a value.
+    """
+    from sqlalchemy import text
+
+    schema, _, name = routine.rpartition(".")
+    catalog_result = await connection.execute(
+        text(_ROUTINE), {"schema": schema or None, "name": name}
+    )
+    catalog_rows = catalog_result.mappings().all()
+    if len({row["kind"] for row in catalog_rows}) != 1:
+        message = f"{routine} does not exist, or it names both a function and a procedure"
+        raise StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+    parameters = [row for row in catalog_rows if row["name"] is not None]
+    arguments = _bind_arguments(routine, parameters, values)
+    quoted_name = ".".join(f"`{part}`" for part in routine.split("."))
+    if catalog_rows[0]["kind"] == "FUNCTION":
+        placeholders = ", ".join(f":{each}" for each in arguments)
+        return await connection.execute(
+            text(f"SELECT {quoted_name}({placeholders}) AS `{name}`"), arguments
+        )
+    out_names = [str(row["name"]) for row in parameters if row["mode"] != "IN"]
+    for out in out_names:
+        await connection.execute(
+            text(f"SET @molecule_{out} = :value"), {"value": arguments.pop(out)}
+        )
+    placeholders = ", ".join(
+        f"@molecule_{row['name']}" if row["name"] in out_names else f":{row['name']}"
+        for row in parameters
+    )
+    await connection.exec_driver_sql("SAVEPOINT molecule_call")
+    result = await connection.execute(text(f"CALL {quoted_name}({placeholders})"), arguments)
+    await _check_not_committed(connection, routine)
+    if result.returns_rows or not out_names:
+        return result
+    columns = ", ".join(f"@molecule_{out} AS `{out}`" for out in out_names)
+    return await connection.exec_driver_sql(f"SELECT {columns}")
+
+
+def _bind_arguments(
+    routine: str, parameters: Sequence[Mapping[Any, Any]], values: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Validate and convert the values, and return them in parameter order."""
+    by_name = {str(row["name"]): row for row in parameters}
+    for name in values:
+        if name not in by_name:
+            raise data_error(f"{name}: {routine} has no such parameter", field=name)
+    arguments = {}
+    for name, row in by_name.items():
+        if name not in values and row["mode"] != "OUT":
+            raise data_error(f"{name}: {routine} requires a value for this parameter", field=name)
+        arguments[name] = column_value(name, values.get(name), str(row["declared"]).lower())
+    return arguments
+
+
+async def _check_not_committed(connection: "AsyncConnection", routine: str) -> None:
+    """Raise `StepError` if the procedure ended the caller's transaction by committing."""
+    from sqlalchemy import exc
+
+    try:
+        await connection.exec_driver_sql("RELEASE SAVEPOINT molecule_call")
+    except exc.DBAPIError as failure:
+        if mysql_errors.error_number(failure) != mysql_errors.NO_SAVEPOINT:
+            raise
+        raise StepError(
+            f"{routine} committed the transaction, so its changes cannot be rolled back; "
+            "remove COMMIT and DDL statements from it",
+            error_class=ErrorClass.PERMANENT,
+            error_code="committed_itself",
+        ) from None

@@ -1,0 +1,83 @@
+"""Run a statement in MariaDB or MySQL, correcting parameters that the server misreads.
+
+These servers do not report the types of parameters. If a string does not fit the type that it is
+compared with, they use its valid prefix and only warn: `'NA'` becomes 0, and a timestamp loses its
+zone. The warning is the only sign of the parameter's type, so it is acted on.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import first_rows
+from molecule.connectors.sql.dialects.base import is_writing
+from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
+from molecule.connectors.sql.dialects.mysql.values import to_utc
+from molecule.connectors.sql.statement import Statement
+from molecule.expression.expression import data_error
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_ZONED_TIMESTAMP: Final = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|[+-]\d\d:?\d\d)")
+_WRONG_VALUE: Final = frozenset({1292, 1525})
+_SAVEPOINT: Final = "SAVEPOINT molecule_statement"
+
+
+async def run_statement(
+    connection: "AsyncConnection",
+    statement: Statement,
+    values: Mapping[str, Any],
+    limit: int | None,
+) -> first_rows.Result:
+    """Run a statement, and run it again in UTC if the server rejects a timestamp's zone.
+
+    A timestamp cannot be converted in advance, because it may be meant for a string column.
+    """
+    from sqlalchemy import exc
+
+    driver: Any = (await connection.get_raw_connection()).driver_connection
+    values = dict(values)
+    zoned = {
+        name
+        for name, value in values.items()
+        if isinstance(value, str) and _ZONED_TIMESTAMP.fullmatch(value)
+    }
+    if zoned:
+        await connection.exec_driver_sql(_SAVEPOINT)
+    while True:
+        try:
+            result = await first_rows.execute(
+                connection, statement.render(), values, limit, must_disconnect=True
+            )
+        except exc.DBAPIError as failure:
+            is_wrong_value = mysql_errors.error_number(failure) in _WRONG_VALUE
+            misread = _misread(values, [mysql_errors.error_message(failure)])
+            if not (is_wrong_value and zoned & misread.keys()):
+                raise
+        else:
+            if connection.invalidated or not driver.has_warnings:
+                return result
+            shown = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
+            misread = _misread(
+                values, [row["Message"] for row in shown if row["Code"] in _WRONG_VALUE]
+            )
+            # A search such as `id = :text OR name = :text` is right despite its warning.
+            if not (misread if is_writing(connection) else zoned & misread.keys()):
+                return result
+        if not zoned & misread.keys():
+            name = min(misread)
+            raise data_error(f"{name}: {misread[name]}", field=name)
+        await connection.exec_driver_sql(f"ROLLBACK TO {_SAVEPOINT}")
+        values |= {name: to_utc(values[name]) for name in zoned & misread.keys()}
+        zoned -= misread.keys()
+
+
+def _misread(values: Mapping[str, Any], messages: list[str]) -> dict[str, str]:
+    """Return the message for each string parameter that one of the messages quotes."""
+    return {
+        name: message
+        for message in messages
+        for name, value in values.items()
+        if isinstance(value, str) and value and f"value: '{value}'" in message
+    }

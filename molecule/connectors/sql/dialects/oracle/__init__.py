@@ -1,0 +1,1 @@
+"""The Oracle parts of the `sql` connector."""

@@ -1,0 +1,309 @@
+"""The Oracle dialect of the `sql` connector. It has never been tested on a real server.
+
+Oracle stores names in upper case, commits on every CREATE, and rarely grants users named locks. So
+this dialect maps lower-case names to upper case, creates its bookkeeping tables before it writes
+anything, and locks rows of `molecule_locks` instead of names.
+"""
+
+import ssl
+import zlib
+from collections.abc import Mapping
+from contextlib import nullcontext
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import first_rows, keyword_checks
+from molecule.connectors.sql.dialects.base import (
+    ANSWERS_TABLE,
+    EFFECTS_TABLE,
+    ServerSettings,
+    is_writing,
+    split_table_name,
+)
+from molecule.connectors.sql.dialects.oracle import errors as oracle_errors
+from molecule.connectors.sql.dialects.oracle import routines
+from molecule.connectors.sql.dialects.oracle import values as oracle_values
+from molecule.connectors.sql.dialects.oracle.values import TIMESTAMP_FORMAT, column_value
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support import tls
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_SESSION: Final = (
+    f"ALTER SESSION SET TIME_ZONE = 'UTC' NLS_NUMERIC_CHARACTERS = '.,' "
+    f"NLS_DATE_FORMAT = '{TIMESTAMP_FORMAT}' NLS_TIMESTAMP_FORMAT = '{TIMESTAMP_FORMAT}.FF' "
+    f"NLS_TIMESTAMP_TZ_FORMAT = '{TIMESTAMP_FORMAT}.FFTZH:TZM'"
+)
+_NO_COMMIT: Final = "ALTER SESSION DISABLE COMMIT IN PROCEDURE"
+"""Makes a COMMIT inside a procedure fail, because it could not be rolled back."""
+_CONNECT_S: Final = 10
+_LOCK_SLOTS: Final = 256
+_HAS_TABLES: Final = "molecule_has_tables"
+_LOCKS_TABLE: Final = "molecule_locks"
+_LOCK_SLOTS_QUERY: Final = f"SELECT LEVEL - 1 AS place FROM dual CONNECT BY LEVEL <= {_LOCK_SLOTS}"  # noqa: S608 - a constant
+_COLUMNS: Final = """
+    SELECT column_name AS name, data_type AS kind, data_scale AS scale FROM all_tab_columns
+    WHERE table_name = :table_name
+        AND owner = COALESCE(:schema_name, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
+    ORDER BY column_id
+"""
+
+
+class Oracle:
+    """The `Dialect` for Oracle 12.2 and later."""
+
+    extra = "oracle"
+    key_type = "VARCHAR2(1000 CHAR)"
+    text_type = "CLOB"
+    read_only_query: str | None = (
+        "SELECT 'yes' FROM dual WHERE SYS_CONTEXT('USERENV', 'DATABASE_ROLE') = 'PHYSICAL STANDBY'"
+    )
+
+    def __init__(self, server: ServerSettings) -> None:
+        if server.tls == "prefer":
+            raise InvalidConfig(
+                "tls: Oracle uses separate ports with and without TLS; set verify, "
+                "require or off, and put the matching port in the url"
+            )
+        self._server = server
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without connecting."""
+        from sqlalchemy import event
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        engine = create_async_engine(
+            "oracle+oracledb://",
+            pool_size=self._server.pool,
+            max_overflow=0,
+            pool_use_lifo=True,
+            pool_pre_ping=True,
+            connect_args={"async_creator_fn": self._connect},
+        )
+        engine.dialect.identifier_preparer = _upper_case_preparer(engine.dialect)
+        event.listen(engine.sync_engine, "connect", _begin_session)
+        event.listen(engine.sync_engine, "before_cursor_execute", keyword_checks.reject_writes)
+        return engine
+
+    async def _connect(self, *_address: Any, **_options: Any) -> Any:
+        import oracledb
+
+        address, tls = self._server.address, self._server.tls
+        connection = await oracledb.connect_async(
+            user=address.user,
+            password=self._server.password,
+            host=address.host,
+            port=address.port,
+            service_name=address.database,
+            tcp_connect_timeout=_CONNECT_S,
+            protocol="tcp" if tls == "off" else "tcps",
+            ssl_context=self._ssl(),
+            ssl_server_dn_match=tls == "verify",
+        )
+        connection.client_identifier = self._server.writer
+        return connection
+
+    def _ssl(self) -> ssl.SSLContext | None:
+        if self._server.tls == "off":
+            return None
+        context = tls.create_context(self._server.ca)
+        if self._server.tls != "verify":
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
+        return context
+
+    def write_lock(self) -> nullcontext[None]:
+        """Return a no-op lock, because the server supports concurrent writers."""
+        return nullcontext()
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction whose statements the driver aborts on timeout."""
+        await connection.begin()
+        connection.info[_HAS_TABLES] = False  # They may have been dropped since the last write.
+        await _set_timeout(connection, remaining_s)
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a read-only transaction, and reject statements that would end it."""
+        await connection.begin()
+        await _set_timeout(connection, remaining_s)
+        await connection.exec_driver_sql("SET TRANSACTION READ ONLY")
+        await connection.execution_options(**{keyword_checks.READ_ONLY_OPTION: True})
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Roll back the read-only transaction."""
+        await connection.rollback()
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
+        from sqlalchemy import exc, text
+
+        await self._create_tables(connection)
+        try:
+            await connection.execute(
+                text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:effect_key)"),  # noqa: S608 - a constant
+                {"effect_key": key},
+            )
+        except exc.IntegrityError as failure:
+            if oracle_errors.error_number(failure) != oracle_errors.DUPLICATE:
+                raise
+            return False
+        return True
+
+    async def _create_tables(self, connection: "AsyncConnection") -> None:
+        """Create all bookkeeping tables now, because a later CREATE would commit midway."""
+        from sqlalchemy import exc
+
+        if connection.info.get(_HAS_TABLES):
+            return
+        key = f"(effect_key {self.key_type} PRIMARY KEY"
+        for name, columns in (
+            (EFFECTS_TABLE, f"{key}, applied_at TIMESTAMP DEFAULT SYS_EXTRACT_UTC(SYSTIMESTAMP))"),
+            (ANSWERS_TABLE, f"{key}, answer {self.text_type})"),
+            (_LOCKS_TABLE, f"(place PRIMARY KEY) AS {_LOCK_SLOTS_QUERY}"),
+        ):
+            if not await self.read_columns(connection, name):
+                try:
+                    await connection.exec_driver_sql(f"CREATE TABLE {name} {columns}")
+                except exc.DBAPIError as failure:
+                    if oracle_errors.error_number(failure) != oracle_errors.NAME_TAKEN:
+                        raise  # `NAME_TAKEN` means another session just created it.
+        connection.info[_HAS_TABLES] = True
+
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
+        """Return the type of each column in lower case, with whole numbers as `integer`."""
+        from sqlalchemy import text
+
+        schema, table = split_table_name(table)
+        names = {
+            "table_name": to_catalog_name(table),
+            "schema_name": schema and to_catalog_name(schema),
+        }
+        rows = await connection.execute(text(_COLUMNS), names)
+        return {
+            from_catalog_name(str(row["name"])): _declared_type(str(row["kind"]), row["scale"])
+            for row in rows.mappings()
+        }
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Emulate a lock named `row` by locking the `molecule_locks` row that it hashes to."""
+        from sqlalchemy import text
+
+        await self._create_tables(connection)
+        wait_s = max(1, round(self._server.lock_ms / 1000))
+        await connection.execute(
+            text(f"SELECT place FROM {_LOCKS_TABLE} WHERE place = :slot FOR UPDATE WAIT {wait_s}"),  # noqa: S608 - constants
+            {"slot": zlib.crc32(row.encode()) % _LOCK_SLOTS},
+        )
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Do nothing, because sequences never reuse a number."""
+
+    async def insert_row(
+        self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+    ) -> Mapping[str, Any]:
+        """Insert a row, then select it by ROWID so that each column keeps its type."""
+        from sqlalchemy import String, func, literal_column, select
+
+        row_id: Any = literal_column("ROWID")
+        insert_result = await connection.execute(
+            target.insert().values(row).returning(func.rowidtochar(row_id, type_=String(18)))
+        )
+        selected = await connection.execute(
+            select(*wanted).where(row_id == func.chartorowid(insert_result.scalar_one()))
+        )
+        return dict(selected.mappings().one())
+
+    def check_statement(self, statement: str) -> None:
+        """Reject statements such as DDL, which implicitly commit the whole transaction."""
+        if keyword_checks.first_keyword(statement) not in ("INSERT", "UPDATE", "DELETE", "MERGE"):
+            raise StepError(
+                "Oracle can roll back only INSERT, UPDATE, DELETE and MERGE if the step "
+                "fails; use `sql.query` to read and `sql.call` for procedures",
+                error_class=ErrorClass.PERMANENT,
+                error_code="statement",
+            )
+
+    async def run_statement(
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
+        """Run a statement. The server converts strings by the session's formats."""
+        converted = statement_values(values, exact_fractions=is_writing(connection))
+        return await first_rows.execute(connection, statement.render(), converted, limit)
+
+    async def call(
+        self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Call a stored function or procedure and return its rows."""
+        return await routines.call(connection, routine, values)
+
+    def value(self, name: str, value: Any, declared: str) -> Any:
+        """Convert a value for a column of the declared type."""
+        return column_value(name, value, declared)
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return oracle_values.document_value(value)
+
+    def watermark_text(
+        self, column: "ColumnElement[Any]", declared: str
+    ) -> "ColumnElement[Any] | None":
+        """Return a timestamp as a string, because the driver cuts it to microseconds."""
+        return oracle_values.watermark_text(column, declared)
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return oracle_errors.error_number(error) == oracle_errors.READ_ONLY
+
+    def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
+        """Classify a database error by its error number."""
+        return oracle_errors.classify_error(error_, committing=committing)
+
+
+def _declared_type(kind: str, scale: int | None) -> str:
+    if kind != "NUMBER" or scale is None:
+        return kind.lower()
+    return "integer" if scale == 0 else f"number(38,{scale})"
+
+
+def to_catalog_name(name: str) -> str:
+    """Upper-case a lower-case name, as Oracle stores it; leave other names unchanged."""
+    return str.upper(name) if str.islower(name) else str(name)
+
+
+def from_catalog_name(name: str) -> str:
+    """Lower-case an upper-case name; leave other names unchanged."""
+    return name.lower() if name.isupper() else name
+
+
+def _upper_case_preparer(dialect: Any) -> Any:
+    # The base class is dynamic.
+    class Preparer(type(dialect.identifier_preparer)):  # type: ignore[misc]
+        """Quotes the names from process definitions in the case that Oracle stores."""
+
+        def quote_identifier(self, value: str) -> str:
+            return str(super().quote_identifier(to_catalog_name(value)))
+
+    return Preparer(dialect)
+
+
+def _begin_session(connection: Any, _record: Any) -> None:
+    cursor = connection.cursor()
+    for statement in (_SESSION, _NO_COMMIT):
+        cursor.execute(statement)
+    cursor.close()
+
+
+async def _set_timeout(connection: "AsyncConnection", remaining_s: float) -> None:
+    """Set the driver's timeout for each round trip to the server."""
+    raw: Any = (await connection.get_raw_connection()).driver_connection
+    raw.call_timeout = max(1, int(remaining_s * 1000))

@@ -1,0 +1,1 @@
+"""The PostgreSQL parts of the `sql` connector."""

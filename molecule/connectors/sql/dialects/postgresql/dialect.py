@@ -1,0 +1,347 @@
+"""The PostgreSQL dialect of the `sql` connector.
+
+Values are sent as strings and cast by the database, so dates, high-precision numbers and JSON
+arrive exactly as documents hold them. Each transaction sets server-side timeouts, so the locks of a
+frozen or lost node are released automatically.
+"""
+
+import ssl
+from collections.abc import Mapping
+from contextlib import nullcontext
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import first_rows
+from molecule.connectors.sql.dialects.base import (
+    EFFECTS_TABLE,
+    ServerSettings,
+    insert_returning,
+    transient_error,
+)
+from molecule.connectors.sql.dialects.postgresql import parameters as postgresql_parameters
+from molecule.connectors.sql.dialects.postgresql import results as postgresql_results
+from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType, TypeCatalog
+from molecule.connectors.sql.dialects.postgresql.values import as_text
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support import tls
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import StepError
+from molecule.model.settings.outbound_list import Destination
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable"}
+_IDLE_TIMEOUT_MS: Final = 10_000
+"""How long a transaction may be idle before the server aborts it."""
+_COLUMNS: Final = """
+    SELECT attname, atttypid, atttypmod FROM pg_attribute
+    WHERE attrelid = to_regclass(:name) AND attnum > 0 AND NOT attisdropped
+    ORDER BY attnum
+"""
+_UNNAMED_STATEMENTS: Final = {
+    "statement_cache_size": 0,
+    "prepared_statement_cache_size": 0,
+    "prepared_statement_name_func": lambda: "",
+}
+_LIMITS: Final = """
+    SELECT set_config('statement_timeout', :left, true), set_config('lock_timeout', :lock, true),
+        set_config('idle_in_transaction_session_timeout', :idle, true),
+        to_regclass(:effects) IS NOT NULL AS has_effects_table,
+        current_setting('transaction_isolation') <> 'read committed' AS has_snapshot
+"""
+_HAS_EFFECTS_TABLE: Final = "molecule_has_effects_table"
+HAS_SNAPSHOT: Final = "molecule_has_snapshot"
+"""Set in `connection.info` if the transaction cannot see what others commit after its start."""
+_DEFINITE_CLASSES: Final = ("08", "53", "57", "40")
+_DEFINITE_STATES: Final = frozenset({"55P03", "25P03", "0A000"})
+_COMPLETION_UNKNOWN: Final = "40003"
+"""Distributed PostgreSQL-compatible databases use this state for an ambiguous commit."""
+_BROKEN_CLASSES: Final = ("58", "XX")
+"""Internal server failures, which may be reported after the commit was already written."""
+_DATA_CLASSES: Final = ("22", "23")
+_CREDENTIAL_CLASS: Final = "28"
+_READ_ONLY_STATE: Final = "25006"
+_UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no decoder for")
+
+
+class Postgresql:
+    """The `Dialect` for PostgreSQL."""
+
+    extra = "postgres"
+    key_type = "text"
+    text_type = "text"
+    read_only_query: str | None = (
+        "SELECT 'yes' WHERE pg_is_in_recovery() "
+        "OR current_setting('default_transaction_read_only') = 'on'"
+    )
+
+    def __init__(self, server: ServerSettings) -> None:
+        self._server = server
+        self._is_behind_pooler = False
+        self._types = TypeCatalog()
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without connecting."""
+        from sqlalchemy import URL, event
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        address = self._server.address
+        engine = create_async_engine(
+            URL.create(
+                "postgresql+asyncpg",
+                username=address.user,
+                password=self._server.password,
+                host=address.host,
+                port=address.port,
+                database=address.database,
+            ),
+            pool_size=self._server.pool,
+            max_overflow=0,
+            pool_use_lifo=True,
+            json_deserializer=lossless_json.loads,
+            connect_args=self._connect_options(),
+        )
+        event.listen(engine.sync_engine, "do_connect", self._connect)
+        return engine
+
+    async def connect_for_replication(self, guard: OutboundGuard) -> Any:
+        """Open an `asyncpg` connection outside the pool that accepts replication commands."""
+        import asyncpg
+
+        address = self._server.address
+        if guard.allowed is not None:
+            guard.check(Destination("host", address.host, address.port))
+            await guard.check_lookup(address.host)
+        return await asyncpg.connect(
+            host=address.host,
+            port=address.port,
+            user=address.user,
+            password=self._server.password,
+            database=address.database,
+            **self._connect_options(replication="database"),
+        )
+
+    def _connect_options(self, **settings: str) -> dict[str, Any]:
+        settings |= {"application_name": self._server.writer, "DateStyle": "ISO"}
+        return {"ssl": self._ssl(), "server_settings": settings}
+
+    def _connect(self, dialect: Any, _record: Any, arguments: Any, options: Any) -> Any:
+        """Open a connection that keeps prepared statements, unless it leads to a pooler.
+
+        A pooler such as PgBouncer may run each transaction in a different server session, where a
+        statement's name is unknown or belongs to another client's statement.
+        """
+        if not self._is_behind_pooler:
+            connection = dialect.connect(*arguments, **options)
+            if connection.run_async(_is_server_session):
+                connection.run_async(postgresql_results.install_decoders)
+                return connection
+            self._is_behind_pooler = True
+            connection.close()
+        connection = dialect.connect(*arguments, **options, **_UNNAMED_STATEMENTS)
+        connection.run_async(postgresql_results.install_decoders)
+        return connection
+
+    def _ssl(self) -> ssl.SSLContext | str:
+        if self._server.tls != "verify":
+            return _ASYNCPG_TLS[self._server.tls]
+        return tls.create_context(self._server.ca)
+
+    def write_lock(self) -> nullcontext[None]:
+        """Return a no-op lock, because the server supports concurrent writers."""
+        return nullcontext()
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction that the server aborts when the call's time runs out."""
+        await connection.begin()
+        await self._set_timeouts(connection, remaining_s)
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a read-only transaction."""
+        await connection.execution_options(postgresql_readonly=True)
+        await connection.begin()
+        await self._set_timeouts(connection, remaining_s)
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Roll back the read-only transaction."""
+        await connection.rollback()
+
+    async def _set_timeouts(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        from sqlalchemy import text
+
+        remaining_ms = max(1, int(remaining_s * 1000))
+        limits = {
+            "left": remaining_ms,
+            "lock": min(self._server.lock_ms, remaining_ms),
+            "idle": _IDLE_TIMEOUT_MS,
+        }
+        named = {name: str(milliseconds) for name, milliseconds in limits.items()}
+        # Asking here saves a round trip. The answer holds for this transaction only.
+        result = await connection.execute(text(_LIMITS), named | {"effects": EFFECTS_TABLE})
+        *_, connection.info[_HAS_EFFECTS_TABLE], connection.info[HAS_SNAPSHOT] = result.one()
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
+        from sqlalchemy import text
+
+        if not connection.info[_HAS_EFFECTS_TABLE]:
+            await self._create_effects_table(connection)
+        result = await connection.execute(
+            text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:key) ON CONFLICT DO NOTHING"),  # noqa: S608 - a constant
+            {"key": key},
+        )
+        return bool(result.rowcount == 1)
+
+    async def _create_effects_table(self, connection: "AsyncConnection") -> None:
+        from sqlalchemy import text
+
+        # Concurrent attempts to create the table would conflict, so serialize them.
+        await self.lock_row(connection, EFFECTS_TABLE)
+        await connection.execute(
+            text(
+                f"CREATE TABLE IF NOT EXISTS {EFFECTS_TABLE} "
+                f"(effect_key {self.key_type} PRIMARY KEY, "
+                "applied_at timestamptz NOT NULL DEFAULT now())"
+            )
+        )
+
+    async def read_columns(
+        self, connection: "AsyncConnection", table: str
+    ) -> Mapping[str, PostgresqlType]:
+        """Return the declared type of each column, using the search path if there is no schema."""
+        from sqlalchemy import text
+
+        name = postgresql_parameters.quoted_name(table)
+        rows = await connection.execute(text(_COLUMNS), {"name": name})
+        return {
+            column: await self._types.describe(connection, oid, modifier)
+            for column, oid, modifier in rows.all()
+        }
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Take an advisory lock for the row, which need not exist."""
+        from sqlalchemy import text
+
+        statement = text("SELECT pg_advisory_xact_lock(hashtextextended(:row, 0))")
+        await connection.execute(statement, {"row": row})
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Do nothing, because sequences never reuse a number."""
+
+    async def insert_row(
+        self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+    ) -> Mapping[str, Any]:
+        """Insert a row and return the `wanted` columns with RETURNING."""
+        return await insert_returning(connection, target, row, wanted)
+
+    def check_statement(self, statement: str) -> None:
+        """Accept any statement, because DDL is transactional too."""
+
+    async def call(
+        self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Call a routine with named arguments. Omitted parameters use their defaults."""
+        return await postgresql_parameters.call(connection, self._types, routine, values)
+
+    async def run_statement(
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
+        """Run a statement, converting each parameter to the type that the server expects."""
+        return await postgresql_parameters.run_statement(
+            connection, self._types, statement, values, limit
+        )
+
+    def value(self, name: str, value: Any, declared: PostgresqlType) -> "Any | ColumnElement[Any]":
+        """Return an expression that casts the value's string form to the column's type."""
+        from sqlalchemy import cast, literal
+        from sqlalchemy.types import Text
+
+        return cast(
+            literal(as_text(name, value, declared), Text()), _named_type()(declared.cast_target)
+        )
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return postgresql_results.document_value(value)
+
+    def watermark_text(self, column: "ColumnElement[Any]", declared: Any) -> None:
+        """Return nothing, because the driver reads every timestamp exactly."""
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return getattr(getattr(error, "orig", error), "sqlstate", None) == _READ_ONLY_STATE
+
+    def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
+        """Classify an error by its SQLSTATE. Without one, the connection itself has failed."""
+        from sqlalchemy import exc
+
+        orig = error_.orig if isinstance(error_, exc.DBAPIError) else error_
+        message = " ".join(str(orig).split())
+        message = message.split(">: ", 1)[-1]
+        state = str(getattr(orig, "sqlstate", None) or "")
+        if state.startswith(_DATA_CLASSES):
+            code = "integrity" if state.startswith("23") else "value"
+            return StepError(message, error_class=ErrorClass.DATA, error_code=code)
+        if state.startswith(_CREDENTIAL_CLASS):
+            return StepError(message, error_class=ErrorClass.PERMANENT, error_code="credential")
+        if state.startswith("40") and state != _COMPLETION_UNKNOWN:
+            return transient_error(
+                message, "conflict", sent=False
+            )  # Rolled back, even during a commit.
+        if state.startswith(_DEFINITE_CLASSES) or state in _DEFINITE_STATES:
+            return transient_error(
+                message, "locked" if state == "55P03" else "unavailable", sent=committing
+            )
+        if committing and state.startswith(_BROKEN_CLASSES):
+            return transient_error(message, "unavailable", sent=True)
+        if state:
+            return StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+        if any(phrase in message for phrase in _UNDECODABLE):
+            message += "; cast that column to text in the statement or in a view"
+            return StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+        if _is_encoding_error(error_):
+            return StepError(message, error_class=ErrorClass.DATA, error_code="value")
+        return transient_error(message or type(orig).__name__, "unreachable", sent=committing)
+
+
+async def _is_server_session(connection: Any) -> bool:
+    """Return whether the process ID from the login is the server's. Poolers invent their own."""
+    process_id = int(connection.get_server_pid())
+    status = await connection.execute(f"SELECT 1 WHERE pg_backend_pid() = {process_id}")
+    return bool(status == "SELECT 1")
+
+
+@cache
+def _named_type() -> Any:
+    """Return a SQLAlchemy type class whose instances render as the name that they are given."""
+    from sqlalchemy.types import UserDefinedType
+
+    class Named(UserDefinedType[Any]):
+        """Renders the type name verbatim. It comes from the catalog, never from a user."""
+
+        cache_ok = True
+
+        def __init__(self, name: str) -> None:
+            self.name = name
+
+        def get_col_spec(self, **_options: Any) -> str:
+            return self.name
+
+    return Named
+
+
+def _is_encoding_error(error_: Exception) -> bool:
+    """Return whether the driver failed to encode a parameter, so nothing was sent."""
+    from sqlalchemy import exc
+
+    return isinstance(error_, exc.DBAPIError) and "invalid input for query argument" in str(error_)

@@ -1,0 +1,136 @@
+"""Run a statement or routine in PostgreSQL, converting each parameter by its type.
+
+The server reports which type it expects for each parameter. The value is then sent as a string and
+cast to that type, so it is parsed like a quoted literal in `psql`.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.batches import postgresql_reads
+from molecule.connectors.sql.dialects import first_rows
+from molecule.connectors.sql.dialects.postgresql.catalog_types import (
+    TEXT,
+    PostgresqlType,
+    TypeCatalog,
+)
+from molecule.connectors.sql.dialects.postgresql.values import as_text
+from molecule.connectors.sql.statement import Statement, without_terminator
+from molecule.expression.expression import data_error
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import CursorResult
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_ROUTINE: Final = """
+    SELECT CAST(prokind AS text) AS kind, argument.name, CAST(argument.mode AS text) AS mode,
+        argument.type
+    FROM pg_proc
+    LEFT JOIN LATERAL unnest(
+        proargnames, proargmodes, coalesce(proallargtypes, CAST(proargtypes AS oid[]))
+    ) AS argument(name, mode, type) ON true
+    WHERE pg_proc.oid = to_regproc(:name)
+"""
+_NULL_TEST: Final = re.compile(r"\s+IS\s+(?:NOT\s+)?NULL\b", re.IGNORECASE)
+
+
+async def run_statement(
+    connection: "AsyncConnection",
+    catalog: TypeCatalog,
+    statement: Statement,
+    values: Mapping[str, Any],
+    limit: int | None,
+) -> first_rows.Result:
+    """Run a statement with its parameters."""
+    from sqlalchemy import text
+
+    types = await _parameter_types(connection, catalog, statement)
+    texts = {name: _parameter_text(name, value, types[name]) for name, value in values.items()}
+    sink = first_rows.sink_of(connection)
+    if sink is not None and statement.is_select:
+        await postgresql_reads.read(connection, statement, types, texts, sink)
+        return first_rows.FirstRows((), ())
+    sql = statement.render(lambda name: types[name].cast(name))
+    if sink is not None:
+        return await first_rows.execute(connection, sql, texts, None)
+    if limit is not None and statement.is_select:
+        # A cursor would also limit the rows, but it rules out a parallel plan.
+        sql = f"SELECT * FROM (\n{without_terminator(sql)}\n) AS result LIMIT {limit}"  # noqa: S608 - the process's own statement
+    return await connection.execute(text(sql), texts)
+
+
+async def call(
+    connection: "AsyncConnection", catalog: TypeCatalog, routine: str, values: Mapping[str, Any]
+) -> "CursorResult[Any]":
+    """Call a routine with named arguments. Omitted parameters use their defaults."""
+    from sqlalchemy import text
+
+    name = quoted_name(routine)
+    catalog_rows = (await connection.execute(text(_ROUTINE), {"name": name})).mappings().all()
+    if not catalog_rows:
+        message = f"function or procedure {routine} does not exist or is overloaded"
+        raise StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+    parameters = {str(row["name"]): row for row in catalog_rows if row["mode"] not in ("o", "t")}
+    arguments, texts = [], {}
+    for parameter, value in values.items():
+        if parameter not in parameters:
+            raise data_error(f"{parameter}: {routine} has no such parameter", field=parameter)
+        type_ = await catalog.describe(connection, parameters[parameter]["type"])
+        texts[parameter] = as_text(parameter, value, type_)
+        arguments.append(f'"{parameter}" => {type_.cast(parameter)}')
+    is_procedure = catalog_rows[0]["kind"] == "p"
+    if is_procedure:
+        arguments += [f'"{row["name"]}" => NULL' for row in catalog_rows if row["mode"] == "o"]
+    statement = f"{'CALL' if is_procedure else 'SELECT * FROM'} {name}({', '.join(arguments)})"
+    return await connection.execute(text(statement), texts)
+
+
+def quoted_name(name: str) -> str:
+    """Quote a validated `name` or `schema.name`."""
+    return ".".join(f'"{part}"' for part in name.split("."))
+
+
+async def _parameter_types(
+    connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement
+) -> dict[str, PostgresqlType]:
+    """Ask the server for the type of each parameter, without running the statement.
+
+    The server cannot infer a type from `:name IS NULL` and would reject the statement, so the
+    parameter's other uses decide.
+    """
+    types = {name: TEXT for name, _ in statement.placeholders}
+    positions: dict[str, int] = {}
+    sql = statement.head
+    for name, following in statement.placeholders:
+        if _NULL_TEST.match(following) and _is_whole_operand(sql):
+            sql += f"NULL{following}"
+        else:
+            sql += f"${positions.setdefault(name, len(positions) + 1)}{following}"
+    if positions:
+        driver: Any = (await connection.get_raw_connection()).driver_connection
+        prepared = await driver.prepare(sql, name="")
+        for name, parameter in zip(positions, prepared.get_parameters(), strict=True):
+            types[name] = await catalog.describe(connection, parameter.oid)
+    return types
+
+
+def _is_whole_operand(preceding: str) -> bool:
+    """Return whether the SQL before a placeholder ends in a keyword, bracket or comma."""
+    last = preceding.rstrip()[-1:]
+    return last.isalpha() or last in "(,"
+
+
+def _parameter_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
+    try:
+        return as_text(name, value, type_)
+    except StepError as error:
+        is_misplaced_list = isinstance(value, list) and type_.element is None
+        fix = f"= ANY(:{name})" if is_misplaced_list else f"CAST(:{name} AS type)"
+        raise data_error(
+            f"{error.message}; the statement determines this type, so fix the value or write "
+            f"`{fix}`",
+            field=name,
+        ) from None

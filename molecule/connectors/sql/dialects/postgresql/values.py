@@ -1,0 +1,90 @@
+"""Convert document values to the text that PostgreSQL parses for each type."""
+
+from typing import Any, Final
+
+from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
+from molecule.connectors.sql.dialects.value_conversion import json_text, to_decimal, to_integer
+from molecule.connectors.sql.encoded_bytes import restore_bytes
+from molecule.expression.expression import data_error
+from molecule.model.encoding.exact_number import ExactNumber
+
+INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
+_LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
+"""The types that are written as lists of numbers, and how deeply those lists are nested."""
+
+
+def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
+    """Return the string form of a value for a type, or raise a data error that names the field."""
+    if value is None:
+        return None
+    if type_.is_json:
+        return json_text(name, value)
+    if type_.name in ("bytea", "char"):
+        value = restore_bytes(value)
+    match value:
+        case bool():
+            return "true" if value else "false"
+        case str() | int() | float():
+            return _scalar_text(name, value, type_)
+        case bytes():
+            return value.decode("latin-1") if type_.name == "char" else f"\\x{value.hex()}"
+        case list() if type_.element is not None:
+            return _array_text(name, value, type_.element)
+        case list() if type_.is_multirange and all(isinstance(each, str) for each in value):
+            return "{" + ",".join(value) + "}"
+        case list() if type_.name in _LIST_DEPTHS:
+            text = _coordinates_text(name, value, type_)
+            return "{" + text[1:-1] + "}" if type_.name == "line" else text
+        case dict() if type_.fields:
+            return _composite_text(name, value, type_)
+    kind = "a list" if isinstance(value, list) else "an object"
+    raise data_error(
+        f"{name}: {kind} cannot be stored in a column of type {type_.label}", field=name
+    )
+
+
+def quoted(text: str) -> str:
+    """Quote an element of an array, a field of a composite value or a bound of a range."""
+    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
+    text = str(value)
+    if type_.name in INTEGER_TYPES and isinstance(value, float | ExactNumber):
+        return str(to_integer(name, value, type_.label))
+    if type_.name == "pg_lsn" and isinstance(value, int):
+        return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
+    return text
+
+
+def _array_text(name: str, items: list[Any], element: PostgresqlType) -> str:
+    parts = []
+    for item in items:
+        if _is_dimension(item, element):
+            parts.append(_array_text(name, item, element))
+        else:
+            text = as_text(name, item, element)
+            parts.append("NULL" if text is None else quoted(text))
+    return "{" + element.delimiter.join(parts) + "}"
+
+
+def _is_dimension(item: Any, element: PostgresqlType) -> bool:
+    """Return whether an item of an array is a further dimension rather than one element."""
+    if element.is_json or element.element is not None:
+        return False
+    for _ in range(1 if element.is_multirange else _LIST_DEPTHS.get(element.name, 0)):
+        item = item[0] if isinstance(item, list) and item else None
+    return isinstance(item, list)
+
+
+def _coordinates_text(name: str, value: Any, type_: PostgresqlType) -> str:
+    if not isinstance(value, list):
+        return str(to_decimal(name, value, type_.label))
+    return "(" + ",".join(_coordinates_text(name, each, type_) for each in value) + ")"
+
+
+def _composite_text(name: str, value: dict[str, Any], type_: PostgresqlType) -> str:
+    if unknown := value.keys() - dict(type_.fields).keys():
+        raise data_error(f"{name}: the type {type_.label} has no field {min(unknown)}", field=name)
+    texts = (as_text(name, value.get(field), each) for field, each in type_.fields)
+    return "(" + ",".join("" if text is None else quoted(text) for text in texts) + ")"

@@ -1,0 +1,1 @@
+"""The SQLite parts of the `sql` connector."""

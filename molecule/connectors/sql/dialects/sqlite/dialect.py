@@ -1,0 +1,313 @@
+"""The SQLite dialect of the `sql` connector: a single writer and unenforced types."""
+
+import asyncio
+import decimal
+import time
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import first_rows
+from molecule.connectors.sql.dialects.base import (
+    EFFECTS_TABLE,
+    WRITING_OPTION,
+    check_storable,
+    insert_returning,
+    split_table_name,
+    transient_error,
+)
+from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.value_conversion import (
+    INT64,
+    excerpt,
+    json_text,
+    statement_values,
+)
+from molecule.connectors.sql.encoded_bytes import restore_bytes
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.expression.expression import data_error
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_MAGIC: Final = b"SQLite format 3\0"
+_BUSY: Final = ("database is locked", "database table is locked", "database is busy")
+_INTERRUPTED: Final = "interrupted"
+_PROGRESS_STEPS: Final = 500_000
+"""SQLite VM instructions between timeout checks, which take a few hundredths of a second."""
+_NOT_AUTHORIZED: Final = "not authorized"
+_ATTACH_REJECTED: Final = (
+    "ATTACH and VACUUM INTO require a file name that is a string literal and does not "
+    "belong to the node"
+)
+_NUMERIC_TYPE_PARTS: Final = ("INT", "REAL", "FLOA", "DOUB", "NUM", "DEC")
+_OTHER_AFFINITY_PARTS: Final = ("CHAR", "CLOB", "TEXT", "BLOB", "REAL", "FLOA", "DOUB", "ANY")
+
+
+class Sqlite:
+    """The `Dialect` for a SQLite file on the node."""
+
+    extra = "sqlite"
+    key_type = "TEXT"
+    text_type = "TEXT"
+    read_only_query: str | None = None
+
+    def __init__(
+        self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None
+    ) -> None:
+        self._path = path
+        self._guard = guard
+        self._pool = pool
+        self._busy_ms = busy_ms
+        self._writer_lock = asyncio.Lock()
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without opening the file."""
+        from sqlalchemy import URL, event
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        from molecule.connectors.sql.dialects.sqlite._connection import SqliteFile
+        from molecule.connectors.sql.dialects.sqlite._cursors import reuse_cursors
+        from molecule.connectors.sql.dialects.sqlite._short_waits import block_during_writes
+
+        engine = create_async_engine(
+            URL.create("sqlite+aiosqlite", database=self._path),
+            pool_size=self._pool,
+            max_overflow=0,
+            connect_args={
+                "timeout": self._busy_ms / 1000,
+                "factory": SqliteFile.guarded_by(self._guard),
+            },
+        )
+        # The driver starts transactions too late to keep writers apart, so start them here.
+        event.listen(engine.sync_engine, "connect", _no_driver_transactions)
+        event.listen(engine.sync_engine, "begin", _begin)
+        event.listen(engine.sync_engine, "connect", reuse_cursors)
+        event.listen(engine.sync_engine, "connect", block_during_writes)
+        return engine
+
+    def check_file(self) -> None:
+        """Raise `StepError` unless the file exists and is a readable SQLite database."""
+        try:
+            with NODE.checked(Path(self._path)).open("rb") as file:
+                start = file.read(len(_MAGIC))
+        except OSError as failure:
+            raise StepError(
+                f"{self._path}: {failure.strerror}",
+                error_class=ErrorClass.PERMANENT,
+                error_code="storage",
+            ) from None
+        if start not in (b"", _MAGIC):
+            raise StepError(
+                f"{self._path}: not a SQLite database",
+                error_class=ErrorClass.PERMANENT,
+                error_code="storage",
+            )
+
+    def write_lock(self) -> asyncio.Lock:
+        """Return the lock that queues this worker's writers without occupying threads."""
+        return self._writer_lock
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction that holds the database's write lock."""
+        await _set_timeout(connection, remaining_s)
+        await connection.begin()
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Make the connection reject writes."""
+        await _set_timeout(connection, remaining_s)
+        await connection.exec_driver_sql("PRAGMA query_only = ON")
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Allow writes again, unless the connection was invalidated."""
+        if not connection.invalidated:
+            await connection.exec_driver_sql("PRAGMA query_only = OFF")
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
+        await connection.exec_driver_sql(
+            f"CREATE TABLE IF NOT EXISTS {EFFECTS_TABLE} "
+            "(effect_key TEXT PRIMARY KEY, applied_at TEXT DEFAULT CURRENT_TIMESTAMP)"
+        )
+        result = await connection.exec_driver_sql(
+            f"INSERT OR IGNORE INTO {EFFECTS_TABLE} (effect_key) VALUES (?)",  # noqa: S608 - a constant
+            (key,),
+        )
+        return result.rowcount == 1
+
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
+        """Return the declared type of each column, in upper case."""
+        schema, table = split_table_name(table)
+        rows = await connection.exec_driver_sql(
+            "SELECT name, type FROM pragma_table_info(?, ?)", (table, schema)
+        )
+        return {str(row["name"]): str(row["type"]).upper() for row in rows.mappings()}
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Do nothing, because the write lock already excludes other writers."""
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Reject an INTEGER PRIMARY KEY without AUTOINCREMENT, which reuses numbers."""
+        result = await connection.exec_driver_sql(
+            "SELECT 1 FROM sqlite_master, pragma_table_info(sqlite_master.name) AS col "
+            "WHERE sqlite_master.name = ? AND col.name = ? AND col.pk = 1 "
+            "AND upper(col.type) = 'INTEGER' AND upper(sql) NOT LIKE '%AUTOINCREMENT%'",
+            (split_table_name(table)[1], column),
+        )
+        if result.first() is not None:
+            raise StepError(
+                f"{table}.{column}: SQLite reuses the numbers of deleted rows, so a new "
+                "row can look like an old one; declare it INTEGER PRIMARY KEY "
+                "AUTOINCREMENT",
+                error_class=ErrorClass.PERMANENT,
+                error_code="statement",
+            )
+
+    async def insert_row(
+        self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+    ) -> Mapping[str, Any]:
+        """Insert a row and return the `wanted` columns with RETURNING."""
+        return await insert_returning(connection, target, row, wanted)
+
+    def check_statement(self, statement: str) -> None:
+        """Accept any statement, because DDL is transactional too."""
+
+    async def run_statement(
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
+        """Run a statement. A number that SQLite cannot hold is sent as its digits."""
+        converted = {
+            name: str(value) if isinstance(value, decimal.Decimal) else value
+            for name, value in statement_values(values, exact_fractions=False).items()
+        }
+        return await first_rows.execute(connection, statement.render(), converted, limit)
+
+    async def call(
+        self,
+        connection: "AsyncConnection",  # noqa: ARG002 - there is nothing to call
+        routine: str,
+        values: Mapping[str, Any],  # noqa: ARG002 - the library's signature
+    ) -> "CursorResult[Any]":
+        """Raise `StepError`, because SQLite has no stored routines."""
+        raise StepError(
+            f"cannot call {routine}: SQLite has no stored functions or procedures",
+            error_class=ErrorClass.PERMANENT,
+            error_code="statement",
+        )
+
+    def value(self, name: str, value: Any, declared: str) -> Any:
+        """Return the value if it fits the column's type; otherwise raise a data error.
+
+        SQLite itself would accept a string such as `NA` in an INTEGER column, and would round a
+        long decimal to a float.
+        """
+        if "JSON" in declared and isinstance(value, dict | list):
+            return json_text(name, value)
+        value = check_storable(name, restore_bytes(value) if "BLOB" in declared else value)
+        if isinstance(value, int) and value not in INT64:
+            value = str(value)
+        is_number = any(word in declared for word in _NUMERIC_TYPE_PARTS)
+        if is_number and value in ("Infinity", "-Infinity"):
+            return float(value)
+        if is_number and isinstance(value, str | bytes) and not _is_number(value):
+            start = excerpt(value) if isinstance(value, str) else "bytes"
+            raise data_error(
+                f"{name}: {start!r} is not a number, but the column type is {declared}",
+                field=name,
+            )
+        if isinstance(value, str) and _holds_exact_numbers(declared) and _is_number(value):
+            return _exact_number(name, value, declared)
+        return str(value) if isinstance(value, str) else value
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return to_document_value(value)
+
+    def watermark_text(self, column: "ColumnElement[Any]", declared: Any) -> None:
+        """Return nothing, because the driver reads every timestamp exactly."""
+
+    def is_read_only_error(self, error: BaseException) -> bool:  # noqa: ARG002 - the protocol
+        """Return False, because a file has no failover to wait for."""
+        return False
+
+    def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
+        """Classify an error by its message, because SQLite's codes are too coarse."""
+        from sqlalchemy import exc
+
+        message = str(error_.orig) if isinstance(error_, exc.DBAPIError) else str(error_)
+        if any(word in message for word in _BUSY):
+            # Definite even during a commit, which then did not happen.
+            return transient_error(message, "locked", sent=False)
+        if message == _INTERRUPTED:
+            return transient_error("timed out", "timed_out", sent=False)
+        if message == _NOT_AUTHORIZED:
+            return StepError(
+                _ATTACH_REJECTED, error_class=ErrorClass.PERMANENT, error_code="not_allowed"
+            )
+        if isinstance(error_, exc.IntegrityError):
+            return StepError(message, error_class=ErrorClass.DATA, error_code="integrity")
+        if isinstance(error_, exc.DataError | exc.InterfaceError | exc.StatementError) and (
+            not isinstance(error_, exc.OperationalError | exc.ProgrammingError)
+        ):
+            return StepError(message, error_class=ErrorClass.DATA, error_code="value")
+        if "disk" in message or "I/O" in message or "unable to open" in message:
+            return transient_error(message, "storage", sent=committing)
+        return StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+
+
+async def _set_timeout(connection: "AsyncConnection", remaining_s: float) -> None:
+    """Make statements abort on timeout; otherwise their thread would keep running."""
+    until_s = time.monotonic() + remaining_s
+    driver: Any = (await connection.get_raw_connection()).driver_connection
+    await driver.set_progress_handler(lambda: time.monotonic() > until_s, _PROGRESS_STEPS)
+
+
+def _holds_exact_numbers(declared: str) -> bool:
+    """Return whether a column has INTEGER or NUMERIC affinity, which converts numeric strings."""
+    return "INT" in declared or (
+        bool(declared) and not any(part in declared for part in _OTHER_AFFINITY_PARTS)
+    )
+
+
+def _exact_number(name: str, value: str, declared: str) -> int | str:
+    """Return a numeric string in a form that SQLite stores exactly, or raise a data error."""
+    number = decimal.Decimal(value.strip())
+    if INT64.start <= number < INT64.stop and number == int(number):
+        # SQLite would convert "9007199254740993.0" through a float.
+        return int(number) if "." in value else str(value)
+    if decimal.Decimal(repr(float(number))) != number:
+        raise data_error(
+            f"{name}: SQLite would round {excerpt(value)} in a column of type {declared}; "
+            "use a TEXT column to keep all digits",
+            field=name,
+        )
+    return str(value)
+
+
+def _is_number(value: str | bytes) -> bool:
+    try:
+        return isinstance(value, str) and decimal.Decimal(value.strip()).is_finite()
+    except decimal.InvalidOperation:
+        return False
+
+
+def _no_driver_transactions(connection: Any, _record: Any) -> None:
+    connection.isolation_level = None
+
+
+def _begin(connection: Any) -> None:
+    from molecule.connectors.sql.dialects.sqlite._connection import BEGIN_WRITING
+
+    write = connection.get_execution_options().get(WRITING_OPTION, False)
+    connection.exec_driver_sql(BEGIN_WRITING if write else "BEGIN")

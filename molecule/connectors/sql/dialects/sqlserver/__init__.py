@@ -1,0 +1,1 @@
+"""The SQL Server parts of the `sql` connector."""

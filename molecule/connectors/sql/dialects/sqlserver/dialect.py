@@ -1,0 +1,263 @@
+"""The SQL Server dialect of the `sql` connector. It has never been tested on a real server.
+
+SQL Server has no read-only transactions, and most errors doom a transaction. So queries are
+inspected before they are sent and rolled back afterwards. An effect key is claimed with a
+conditional insert rather than by catching a duplicate key error.
+"""
+
+import hashlib
+from collections.abc import Mapping
+from contextlib import nullcontext
+from math import ceil
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import first_rows, keyword_checks
+from molecule.connectors.sql.dialects.base import (
+    ANSWERS_TABLE,
+    EFFECTS_TABLE,
+    ServerSettings,
+    insert_returning,
+    is_writing,
+    transient_error,
+)
+from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.sqlserver import errors as sqlserver_errors
+from molecule.connectors.sql.dialects.sqlserver import routines
+from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
+from molecule.connectors.sql.dialects.sqlserver.values import column_value
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.statement import Statement
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_CONNECT_S: Final = 10
+_TLS: Final = {
+    "verify": {"Encrypt": "yes", "TrustServerCertificate": "no"},
+    "require": {"Encrypt": "yes", "TrustServerCertificate": "yes"},
+    "prefer": {"Encrypt": "no", "TrustServerCertificate": "yes"},
+    "off": {"Encrypt": "no", "TrustServerCertificate": "yes"},
+}
+_SESSION: Final = (
+    "SET LANGUAGE us_english; SET XACT_ABORT ON; "
+    "EXEC sp_set_session_context N'molecule_writer', N'{writer}'"
+)
+"""The SQL that sets up each session. It selects English, because the driver reports no error
+numbers and errors must be classified by their message.
+"""
+_CLAIM: Final = f"""
+    INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT :effect_key WHERE NOT EXISTS (
+        SELECT 1 FROM {EFFECTS_TABLE} WITH (UPDLOCK, HOLDLOCK) WHERE effect_key = :effect_key
+    )
+"""  # noqa: S608 - a constant
+_LOCK: Final = """
+    SET NOCOUNT ON; DECLARE @got int, @schemas int; SELECT @schemas = COUNT(*) FROM sys.schemas;
+    EXEC @got = sp_getapplock @Resource = :resource, @LockMode = 'Exclusive',
+        @LockOwner = 'Transaction', @LockTimeout = :wait_ms;
+    SET NOCOUNT OFF; SELECT @got AS got
+"""
+"""The SQL that takes an application lock. It reads a table first, to start the transaction that
+will own the lock.
+"""
+_COLUMNS: Final = f"""
+    SELECT c.name AS name, {sqlserver_values.DECLARED_TYPE.format("c")} AS kind FROM sys.columns c
+    WHERE c.object_id = OBJECT_ID(:table_name) ORDER BY c.column_id
+"""  # noqa: S608 - a constant
+
+
+class SqlServer:
+    """The `Dialect` for Microsoft SQL Server 2016 and later, and Azure SQL."""
+
+    extra = "sqlserver"
+    key_type = "NVARCHAR(800) COLLATE Latin1_General_100_BIN2"
+    text_type = "NVARCHAR(MAX)"
+    read_only_query: str | None = (
+        "SELECT 'yes' WHERE DATABASEPROPERTYEX(DB_NAME(), 'Updateability') = 'READ_ONLY'"
+    )
+
+    def __init__(self, server: ServerSettings) -> None:
+        if server.ca is not None:
+            raise InvalidConfig(
+                "ca: the SQL Server driver uses only the system trust store; add your CA there"
+            )
+        self._server = server
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without connecting."""
+        from sqlalchemy import event
+        from sqlalchemy.dialects import registry
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        registry.register("mssql.molecule", f"{__package__}._sqlserver_driver", "Dialect")
+        engine = create_async_engine(
+            "mssql+molecule://",
+            pool_size=self._server.pool,
+            max_overflow=0,
+            pool_use_lifo=True,
+            pool_pre_ping=True,
+            connect_args={"connecting": self._connect},
+        )
+        event.listen(engine.sync_engine, "connect", self._begin_session)
+        event.listen(engine.sync_engine, "before_cursor_execute", keyword_checks.reject_writes)
+        return engine
+
+    def _connect(self) -> Any:
+        """Connect to the server. This blocks, and runs in the connection's own thread."""
+        import mssql_python
+
+        address = self._server.address
+        options = {
+            "Server": f"{address.host},{address.port}",
+            "Database": address.database,
+            "UID": address.user,
+            "PWD": self._server.password or "",
+            # A transparent reconnect would lose the transaction.
+            "ConnectRetryCount": "0",
+            **_TLS[self._server.tls],
+        }
+        connection_string = ";".join(
+            f"{name}={{{value.replace('}', '}}')}}}" for name, value in options.items()
+        )
+        return mssql_python.connect(connection_string, timeout=_CONNECT_S)
+
+    def _begin_session(self, connection: Any, _record: Any) -> None:
+        cursor = connection.cursor()
+        cursor.execute(_SESSION.format(writer=self._server.writer))
+        cursor.close()
+        connection.commit()
+
+    def write_lock(self) -> nullcontext[None]:
+        """Return a no-op lock, because the server supports concurrent writers."""
+        return nullcontext()
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction whose statements the driver aborts on timeout."""
+        await self._begin(connection, remaining_s, reading=False)
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction in which writes are rejected before they are sent."""
+        await self._begin(connection, remaining_s, reading=True)
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Roll back, which undoes anything that a function wrote despite the check."""
+        await connection.rollback()
+
+    async def _begin(
+        self, connection: "AsyncConnection", remaining_s: float, *, reading: bool
+    ) -> None:
+        await connection.begin()
+        raw: Any = (await connection.get_raw_connection()).driver_connection
+        raw.timeout = max(1, ceil(remaining_s))
+        lock_ms = max(1, min(self._server.lock_ms, int(remaining_s * 1000)))
+        # Writes rely on row counts, which the server's defaults or an earlier call can turn off.
+        await connection.exec_driver_sql(f"SET LOCK_TIMEOUT {lock_ms}; SET NOCOUNT OFF")
+        await connection.execution_options(**{keyword_checks.READ_ONLY_OPTION: reading})
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
+        from sqlalchemy import text
+
+        await self._create_tables(connection)
+        count = (await connection.execute(text(_CLAIM), {"effect_key": key})).rowcount
+        if count < 0:
+            message = "the server did not report whether the effect key is new (NOCOUNT is on)"
+            raise transient_error(message, "unavailable", sent=False)
+        return count == 1
+
+    async def _create_tables(self, connection: "AsyncConnection") -> None:
+        """Create missing bookkeeping tables in the current transaction."""
+        for name, extra_column in (
+            (EFFECTS_TABLE, "applied_at DATETIME2 DEFAULT SYSUTCDATETIME()"),
+            (ANSWERS_TABLE, f"answer {self.text_type}"),
+        ):
+            if await self.read_columns(connection, name):
+                continue
+            await self.lock_row(connection, EFFECTS_TABLE)
+            if not await self.read_columns(connection, name):
+                # A nonclustered index allows keys about twice as long.
+                await connection.exec_driver_sql(
+                    f"CREATE TABLE {name} "
+                    f"(effect_key {self.key_type} NOT NULL PRIMARY KEY NONCLUSTERED, "
+                    f"{extra_column})"
+                )
+
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
+        """Return the declared type of each column, in lower case."""
+        from sqlalchemy import text
+
+        rows = await connection.execute(text(_COLUMNS), {"table_name": routines.quoted(table)})
+        return {str(row["name"]): str(row["kind"]).lower() for row in rows.mappings()}
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Take an application lock for the row, which need not exist."""
+        from sqlalchemy import text
+
+        parameters = {
+            "resource": hashlib.sha256(row.encode()).hexdigest(),
+            "wait_ms": self._server.lock_ms,
+        }
+        status = (await connection.execute(text(_LOCK), parameters)).scalar_one()
+        if status < 0:
+            raise transient_error(f"{row}: locked by another writer", "locked", sent=False)
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Do nothing, because identity numbers are never reused."""
+
+    async def insert_row(
+        self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+    ) -> Mapping[str, Any]:
+        """Insert a row and return the `wanted` columns. Fails if the table has triggers."""
+        return await insert_returning(connection, target, row, wanted)
+
+    def check_statement(self, statement: str) -> None:
+        """Reject statements that end the transaction. DDL is transactional and is allowed."""
+        if {"COMMIT", "ROLLBACK"}.intersection(keyword_checks.keywords(statement)):
+            raise StepError(
+                "the statement must not contain COMMIT or ROLLBACK",
+                error_class=ErrorClass.PERMANENT,
+                error_code="statement",
+            )
+
+    async def run_statement(
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        values: Mapping[str, Any],
+        limit: int | None = None,
+    ) -> first_rows.Result:
+        """Run a statement. The server converts strings to the types that they meet."""
+        converted = statement_values(values, exact_fractions=is_writing(connection))
+        return await first_rows.execute(connection, statement.render(), converted, limit)
+
+    async def call(
+        self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Call a stored function or procedure and return its rows."""
+        return await routines.call(connection, routine, values)
+
+    def value(self, name: str, value: Any, declared: str) -> Any:
+        """Convert a value for a column of the declared type."""
+        return column_value(name, value, declared)
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return to_document_value(value)
+
+    def watermark_text(
+        self, column: "ColumnElement[Any]", declared: str
+    ) -> "ColumnElement[Any] | None":
+        """Return a timestamp as a string, because the driver cuts it to microseconds."""
+        return sqlserver_values.watermark_text(column, declared)
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return sqlserver_errors.is_read_only(error)
+
+    def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
+        """Classify a database error by the driver's error name and message."""
+        return sqlserver_errors.classify_error(error_, committing=committing)

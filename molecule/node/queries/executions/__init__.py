@@ -1,0 +1,1 @@
+"""Queries about executions: lookup, search, steps, progress and outcomes."""

@@ -1,0 +1,83 @@
+"""Find the retries of executions, and the failed executions that they supersede.
+
+A retry records only the first execution of its chain, as its origin. A redrive has that origin too,
+but processes a single document, so it starts a chain of its own and supersedes nothing.
+"""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.naming import part_ids
+from molecule.node.queries.executions.search import Search
+from molecule.storage.history_reports import Successor
+from molecule.storage.state_store import StateStore
+
+
+class RetryIndex:
+    """Remembers the finished retries, so that each history row is decrypted and parsed once."""
+
+    def __init__(self, *, state: Callable[[], ClusterState], store: StateStore) -> None:
+        self._state, self._store = state, store
+        self._finished: dict[str, Successor] = {}
+        self._read_index = -1
+        self._reading = asyncio.Lock()
+
+    async def resolve(self, search: Search) -> Search:
+        """Return the search with the ids that its `superseded` and `retry_of` criteria need."""
+        if search.superseded is None and not search.retry_of:
+            return search
+        retried: set[str] = set()
+        retries: set[str] = set()
+        for chain in _chains(await self._successors()):
+            retried.update(chain[:-1])
+            if search.retry_of in chain:
+                retries.update(chain[chain.index(search.retry_of) + 1 :])
+        only = frozenset(retries) if search.retry_of else None
+        return replace(search, retried=frozenset(retried), only=only)
+
+    async def _successors(self) -> list[Successor]:
+        async with self._reading:
+            # Read unfinished executions first. One that finishes in between is then in the history.
+            unfinished = {
+                each.id: Successor(
+                    each.accepted_at_ms,
+                    each.id,
+                    each.origin,
+                    each.begins_at,
+                    each.input.size_bytes,
+                    each.idempotency_key,
+                    0,
+                )
+                for each in self._state().executions.values()
+                if each.origin not in ("", each.id) and not part_ids.parent_of(each.id)
+            }
+            new = await self._store.reports.successors(after_index=self._read_index)
+            self._finished = {
+                each.execution: each
+                for each in (*self._finished.values(), *new.stored)
+                if each.ended_at_ms >= new.retained_from_ms
+            }
+            self._read_index = new.log_index
+            buffered = {each.execution: each for each in new.buffered}
+            return [*(self._finished | buffered | unfinished).values()]
+
+
+def _chains(successors: list[Successor]) -> Iterator[list[str]]:
+    """Yield lists of execution ids in which each execution is a retry of all earlier ones."""
+    by_input: dict[tuple[str, str, int], list[Successor]] = defaultdict(list)
+    for each in sorted(successors):
+        by_input[each.origin, each.begins_at, each.input_size_bytes].append(each)
+    for (origin, begins_at, _), group in by_input.items():
+        redrives = [each for each in group if each.idempotency_key.startswith(REDRIVE_KEY_PREFIX)]
+        retries = [
+            each for each in group if not each.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
+        ]
+        if not begins_at:
+            yield [origin, *(each.execution for each in retries)]
+        # If several redrives look alike, a retry may belong to any, so none of them is hidden.
+        if len(redrives) == 1:
+            yield [each.execution for each in (*redrives, *retries) if each >= redrives[0]]

@@ -1,0 +1,1 @@
+"""Explain the scheduler's decisions to operators, for `why` and for previews."""

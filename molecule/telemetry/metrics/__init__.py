@@ -1,0 +1,1 @@
+"""Define, collect and render the Prometheus metrics."""

@@ -1,0 +1,217 @@
+"""Define cluster-wide metrics. Only the leader reports them, to avoid double counting."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, fields
+from typing import Final
+
+from prometheus_client import CollectorRegistry, Counter, Histogram
+
+from molecule.telemetry.metrics.label_cardinality import (
+    LabelLimiter,
+    Labels,
+    SeriesCache,
+    SnapshotGauge,
+    total,
+)
+
+_DURATION_BUCKETS: Final = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 120.0, 600.0, 3600.0, 21600.0)
+_FAILOVER_BUCKETS: Final = (0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
+Values = Mapping[Labels, float]
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterGauges:
+    """The current cluster gauge values, by the labels in `_GAUGES`. Empty on followers."""
+
+    active: Values = field(default_factory=dict)
+    waiting: Values = field(default_factory=dict)
+    waiting_oldest_s: Values = field(default_factory=dict)
+    pending_oldest_s: Values = field(default_factory=dict)
+    in_doubt: Values = field(default_factory=dict)
+    in_doubt_oldest_s: Values = field(default_factory=dict)
+    quarantined: Values = field(default_factory=dict)
+    environment_usage: Values = field(default_factory=dict)
+    environment_quota: Values = field(default_factory=dict)
+    queue_depth: Values = field(default_factory=dict)
+    queue_oldest_s: Values = field(default_factory=dict)
+    outbox_depth: Values = field(default_factory=dict)
+    outbox_oldest_s: Values = field(default_factory=dict)
+    outbox_fill: Values = field(default_factory=dict)
+    outbox_missing: Values = field(default_factory=dict)
+    letters: Values = field(default_factory=dict)
+    letters_oldest_s: Values = field(default_factory=dict)
+    voters: Values = field(default_factory=dict)
+    lags: Values = field(default_factory=dict)
+
+
+_OUTBOX: Final = ("environment", "site")
+_GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
+    "active": ("executions_active", ("state",), "Unfinished executions, by state"),
+    "waiting": ("waiting", ("process", "reason"), "Executions in the WAITING state, by reason"),
+    "waiting_oldest_s": (
+        "waiting_oldest_seconds",
+        ("process", "reason"),
+        "Longest time that any execution has currently been WAITING, by reason",
+    ),
+    "pending_oldest_s": (
+        "pending_oldest_seconds",
+        ("process",),
+        "Longest time that any execution has currently been PENDING",
+    ),
+    "in_doubt": (
+        "effects_in_doubt",
+        ("process",),
+        "In-doubt effects that an operator must resolve",
+    ),
+    "in_doubt_oldest_s": (
+        "effects_in_doubt_oldest_seconds",
+        ("process",),
+        "Age of the oldest in-doubt effect",
+    ),
+    "quarantined": (
+        "quarantined",
+        ("process",),
+        "Executions quarantined because their workers crashed too often",
+    ),
+    "letters": (
+        "dead_letters",
+        ("process", "cause"),
+        "Unresolved dead letters, by error class",
+    ),
+    "letters_oldest_s": (
+        "dead_letters_oldest_seconds",
+        ("process",),
+        "Age of the oldest unresolved dead letter",
+    ),
+    "environment_usage": (
+        "environment_usage",
+        ("environment", "resource"),
+        "An environment's use of `running`, `backlog`, `rate` or `storage_bytes`",
+    ),
+    "environment_quota": (
+        "environment_quota",
+        ("environment", "resource"),
+        "An environment's quota for a resource, if it has one",
+    ),
+    "queue_depth": ("queue_depth", ("environment", "queue"), "Items in a cluster queue"),
+    "queue_oldest_s": (
+        "queue_oldest_seconds",
+        ("environment", "queue"),
+        "Age of the oldest item in a cluster queue",
+    ),
+    "outbox_depth": ("site_outbox_events", _OUTBOX, "Events that wait for delivery to a site"),
+    "outbox_oldest_s": (
+        "site_outbox_oldest_seconds",
+        _OUTBOX,
+        "Age of the oldest event that waits for delivery to a site",
+    ),
+    "outbox_fill": ("site_outbox_fill_ratio", _OUTBOX, "Fill of the fullest outbox for a site"),
+    "outbox_missing": (
+        "site_outbox_missing_events",
+        _OUTBOX,
+        "Delivered events that a site no longer had, for a day after the last such gap",
+    ),
+    "voters": ("raft_voters", ("state",), "Voters, by whether they are up or down"),
+    "lags": (
+        "raft_replica_lag_entries",
+        ("peer",),
+        "Log entries that a member has not replicated yet",
+    ),
+}
+"""The metric name, labels and help text for each field of `ClusterGauges`."""
+
+
+class ClusterMetrics:
+    """The cluster-wide metrics of a node process."""
+
+    def __init__(
+        self, registry: CollectorRegistry, *, processes: LabelLimiter, names_max: int
+    ) -> None:
+        self._processes = processes
+        self._add_histograms(registry)
+        self._queues = LabelLimiter(names_max, width=2)
+        self._outboxes = LabelLimiter(names_max, width=2)
+        environments = LabelLimiter(names_max)
+        limiters: dict[Labels, LabelLimiter] = {
+            ("environment", "queue"): self._queues,
+            _OUTBOX: self._outboxes,
+            ("environment", "resource"): environments,
+        }
+        self._gauges = {
+            field_name: SnapshotGauge(
+                f"molecule_{name}",
+                f"{text}; reported by the leader.",
+                labels,
+                registry=registry,
+                names=processes if labels[0] == "process" else limiters.get(labels),
+                fold=max if name.endswith(("_seconds", "_ratio")) else total,
+            )
+            for field_name, (name, labels, text) in _GAUGES.items()
+        }
+
+    def _add_histograms(self, registry: CollectorRegistry) -> None:
+        self._durations = SeriesCache(
+            Histogram(
+                "molecule_execution_duration_seconds",
+                "Time from the acceptance of an execution to its completion; reported by "
+                "the leader.",
+                ("process",),
+                buckets=_DURATION_BUCKETS,
+                registry=registry,
+            )
+        )
+        self._queued = SeriesCache(
+            Histogram(
+                "molecule_execution_queue_seconds",
+                "Time from the acceptance of an execution to its first assignment; "
+                "reported by the leader.",
+                ("process",),
+                buckets=_DURATION_BUCKETS,
+                registry=registry,
+            )
+        )
+        self._failovers = Histogram(
+            "molecule_failover_seconds",
+            "Time from the last contact with a lost node to the reassignment of its "
+            "executions; reported by the leader.",
+            buckets=_FAILOVER_BUCKETS,
+            registry=registry,
+        )
+        self._assignments = SeriesCache(
+            Counter(
+                "molecule_assignments",
+                "Assignments that ended, by the resulting execution state or `lost`; "
+                "reported by the leader.",
+                ("outcome",),
+                registry=registry,
+            )
+        )
+
+    def update(self, gauges: ClusterGauges) -> None:
+        """Replace all gauge values."""
+        # Documents can determine queue names, so release the labels of queues that no longer exist.
+        self._queues.retain(gauges.queue_depth)
+        self._outboxes.retain(gauges.outbox_depth)
+        for gauge_field in fields(gauges):
+            self._gauges[gauge_field.name].replace(getattr(gauges, gauge_field.name))
+
+    def execution_finished(self, process: str, seconds: float, *, trace: str = "") -> None:
+        """Record the duration of a finished execution. `trace` is its trace id, if known."""
+        self._durations[self._processes.label(process),].observe(seconds, exemplar(trace))
+
+    def execution_started(self, process: str, seconds: float, *, trace: str = "") -> None:
+        """Record the time until an execution's first assignment."""
+        self._queued[self._processes.label(process),].observe(seconds, exemplar(trace))
+
+    def failover_completed(self, seconds: float) -> None:
+        """Record the time from the last contact with a lost node to a reassignment."""
+        self._failovers.observe(seconds)
+
+    def assignment_ended(self, outcome: str) -> None:
+        """Count an assignment that ended with `outcome`."""
+        self._assignments[outcome,].inc()
+
+
+def exemplar(trace: str) -> dict[str, str] | None:
+    """Return the Prometheus exemplar for a trace id, or None if the id is empty."""
+    return {"trace_id": trace} if trace else None

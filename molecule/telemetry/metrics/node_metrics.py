@@ -1,0 +1,238 @@
+"""Define the metrics of a node process in a dedicated registry.
+
+Names follow Prometheus conventions: base units, `_total` for counters and no ids in labels. At most
+`metric_process_labels_max` process names get their own label value, and the rest are reported as
+`other`. If only the leader reports a metric, its help text ends by saying so.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Final
+
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
+
+from molecule.config import Limits
+from molecule.telemetry.metrics import exposition
+from molecule.telemetry.metrics.backup_metrics import BackupMetrics
+from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
+from molecule.telemetry.metrics.cluster_metrics import ClusterMetrics
+from molecule.telemetry.metrics.exposition import MetricsFormat
+from molecule.telemetry.metrics.gate_metrics import GateMetrics
+from molecule.telemetry.metrics.label_cardinality import LabelLimiter, SeriesCache, SnapshotGauge
+from molecule.telemetry.metrics.metric_alias import MetricAlias
+from molecule.telemetry.metrics.network_metrics import NetworkMetrics
+from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
+from molecule.telemetry.metrics.os_metrics import OsMetrics, RestartCollector
+from molecule.telemetry.metrics.override_metrics import OverrideMetrics
+from molecule.telemetry.metrics.raft_metrics import SHORT_BUCKETS, RaftMetrics
+from molecule.telemetry.metrics.site_metrics import SiteMetrics
+from molecule.telemetry.metrics.storage_metrics import StorageMetrics
+from molecule.telemetry.metrics.trigger_metrics import TriggerMetrics
+from molecule.telemetry.metrics.volatile_metrics import VolatileMetrics
+from molecule.telemetry.metrics.worker_metrics import WorkerMetrics
+
+_LEASE_TIMER: Final = "SIGALRM"
+"""The signal that kills a worker whose lease has expired."""
+
+
+class NodeMetrics:
+    """All metrics of a node process, updated by its I/O layers."""
+
+    def __init__(self, *, software: str, limits: Limits) -> None:
+        registry = self.registry = CollectorRegistry()
+        names_max = limits.metric_process_labels_max
+        processes = LabelLimiter(names_max)
+        self._process = processes.label
+        self.trace_of: Callable[[str, str], str] = lambda _execution, _traceparent: ""
+        """Returns the trace id for an execution id and its `traceparent`; empty if it is not
+        traced.
+        """
+        self.raft, self.storage = RaftMetrics(registry), StorageMetrics(registry)
+        self.certificates = CertificateMetrics(registry)
+        self.gates = GateMetrics(registry, names_max=names_max)
+        self.volatile = VolatileMetrics(registry, process=self._process)
+        self.backups = BackupMetrics(registry)
+        self.sites = SiteMetrics(registry)
+        self.overrides = OverrideMetrics(registry)
+        self.notifications = NotificationMetrics(registry)
+        self.network = NetworkMetrics(registry)
+        self.triggers = TriggerMetrics(registry, processes=processes)
+        self.cluster = ClusterMetrics(registry, processes=processes, names_max=names_max)
+        self.workers = WorkerMetrics(registry, processes=processes, names_max=names_max)
+        self.processes = OsMetrics(registry, "molecule_node")
+        RestartCollector(registry, "molecule_node_restarts")
+        self._add_executions(registry)
+        self._add_health(registry)
+        self._add_loop(registry)
+        Info("molecule_build", "Software version running on this node.", registry=registry).info(
+            {"version": software}
+        )
+
+    def _add_executions(self, registry: CollectorRegistry) -> None:
+        self._executions = SeriesCache(
+            Counter(
+                "molecule_executions",
+                "Finished executions, by final state; reported by the leader.",
+                ("process", "state"),
+                registry=registry,
+            )
+        )
+        self._accepted = SeriesCache(
+            Counter(
+                "molecule_accepted",
+                "Submissions that were accepted and committed; reported by the leader.",
+                ("process",),
+                registry=registry,
+            )
+        )
+        self._reassignments = Counter(
+            "molecule_reassignments",
+            "Executions taken back from a lost node or worker, by reason; reported by the leader.",
+            ("reason",),
+            registry=registry,
+        )
+        self._stale_commands = Counter(
+            "molecule_stale_commands_rejected",
+            "Worker commands rejected because their fencing token was stale; reported by "
+            "the leader.",
+            registry=registry,
+        )
+        self._dead_letters = Counter(
+            "molecule_dead_letters_stored",
+            "Failed documents that were stored as dead letters; reported by the leader.",
+            ("process",),
+            registry=registry,
+        )
+        registry.register(MetricAlias(self._stale_commands, "molecule_raft_stale_words_rejected"))
+        registry.register(
+            MetricAlias(self._dead_letters, "molecule_dead_letters_kept", ("process",))
+        )
+        self._breaches = Counter(
+            "molecule_deadline_breached",
+            "Deadline breaches, by kind: `late`, `documents` or `never_ran`; reported by "
+            "the leader.",
+            ("process", "kind"),
+            registry=registry,
+        )
+
+    def _add_health(self, registry: CollectorRegistry) -> None:
+        self.conservation_gap = Gauge(
+            "molecule_conservation_gap",
+            "Accepted executions that are unaccounted for in this node's replica of the state.",
+            registry=registry,
+        )
+        self.audit_chain_breaks = Counter(
+            "molecule_audit_chain_breaks",
+            "Times that verification or expiry found an altered or missing audit record.",
+            registry=registry,
+        )
+        self._clock_offset = SnapshotGauge(
+            "molecule_raft_clock_offset_seconds",
+            "Offset of a voter's wall clock from the median of all voters; reported by the leader.",
+            ("peer",),
+            registry=registry,
+        )
+        self._unhealthy = SnapshotGauge(
+            "molecule_node_unhealthy",
+            "1 for each cause (`workers`, `disk` or `clock`) that makes a node unhealthy; "
+            "reported by the leader.",
+            ("peer", "cause"),
+            registry=registry,
+        )
+        self._token_expiry = SnapshotGauge(
+            "molecule_api_token_expiry_timestamp_seconds",
+            "Expiry time of an API token that this node's callers use, in the second half of its "
+            "lifetime.",
+            ("api_token",),
+            registry=registry,
+        )
+        self.public_url = SnapshotGauge(
+            "molecule_public_url_info",
+            "Always 1. The label holds the URL with which links to runbooks start.",
+            ("url",),
+            registry=registry,
+        )
+        self.slots = Gauge(
+            "molecule_node_slots",
+            "Worker slots on this node, by state.",
+            ("state",),
+            registry=registry,
+        )
+        self.missing_documents = Gauge(
+            "molecule_storage_documents_missing",
+            "Referenced documents that this voter does not have yet.",
+            registry=registry,
+        )
+        self.alarms = Counter(
+            "molecule_alarms",
+            "Alarms raised for problems that need an operator's attention.",
+            ("name",),
+            registry=registry,
+        )
+        self._worker_deaths = Counter(
+            "molecule_worker_restarts",
+            "Worker processes that died, by signal or exit code.",
+            ("reason",),
+            registry=registry,
+        )
+
+    def _add_loop(self, registry: CollectorRegistry) -> None:
+        self.loop_lag = Histogram(
+            "molecule_loop_lag_seconds",
+            "Delay between when a callback was due and when the node's event loop ran it.",
+            buckets=SHORT_BUCKETS,
+            registry=registry,
+        )
+        self.loop_stall = Histogram(
+            "molecule_loop_stall_seconds",
+            "Event loop lag of the node process, excluding time spent waiting for a CPU.",
+            buckets=SHORT_BUCKETS,
+            registry=registry,
+        )
+
+    def render(self, form: MetricsFormat = MetricsFormat.TEXT) -> bytes:
+        """Render this process's part of a scrape response. Safe to call from another thread."""
+        return exposition.render(self.registry, form)
+
+    def clock_offsets(self, offsets_ms: Mapping[str, int]) -> None:
+        """Set each voter's clock offset from the median, and drop voters that are not listed."""
+        self._clock_offset.replace({(peer,): ms / 1000 for peer, ms in offsets_ms.items()})
+
+    def unhealthy_nodes(self, causes: Iterable[tuple[str, str]]) -> None:
+        """Replace the (node, cause) pairs of the unhealthy nodes."""
+        self._unhealthy.replace(dict.fromkeys(causes, 1))
+
+    def token_expiries(self, expires_at_ms: Mapping[str, int]) -> None:
+        """Replace the expiry times of the API tokens that are in use."""
+        self._token_expiry.replace({(name,): ms / 1000 for name, ms in expires_at_ms.items()})
+
+    # ---- execution events
+
+    def accepted(self, process: str) -> None:
+        """Count an accepted execution."""
+        self._accepted[self._process(process),].inc()
+
+    def execution_finished(self, process: str, state: str) -> None:
+        """Count a finished execution."""
+        self._executions[self._process(process), state].inc()
+
+    def execution_reassigned(self, reason: str) -> None:
+        """Count an execution taken back from a lost owner."""
+        self._reassignments.labels(reason).inc()
+
+    def stale_commands_rejected(self, count: int) -> None:
+        """Count commands rejected because of a stale fencing token."""
+        self._stale_commands.inc(count)
+
+    def dead_letters(self, process: str, count: int) -> None:
+        """Count documents stored as dead letters."""
+        self._dead_letters.labels(self._process(process)).inc(count)
+
+    def deadline_breached(self, process: str, kind: str) -> None:
+        """Count a deadline breach: late, document count out of range, or never ran."""
+        self._breaches.labels(self._process(process), kind).inc()
+
+    def worker_died(self, reason: str) -> None:
+        """Count a worker that died. `reason` is its signal or exit code."""
+        self._worker_deaths.labels(reason).inc()
+        if reason == _LEASE_TIMER:
+            self.raft.self_fenced.inc()
