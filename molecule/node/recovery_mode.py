@@ -15,10 +15,11 @@ import structlog
 
 from molecule import __version__
 from molecule.config import NodeConfig
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
+from molecule.model.operations.executions import GET_EXECUTION
+from molecule.model.operations.gateway import GET_HEALTH, GET_METRICS, LIST_LISTENERS
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
@@ -135,7 +136,7 @@ class ReadOnlyGatewayService:
     async def wait_for(self, request: d.AwaitRequest, _left_s: float) -> d.AwaitReply:
         """Return the executions' status immediately, since they make no progress here."""
         await self._guard.check_executions(
-            request.credentials, operations.GET_EXECUTION.permission, request.executions
+            request.credentials, GET_EXECUTION.permission, request.executions
         )
         results = [d.SubmitResult(execution=execution) for execution in request.executions]
         await self._completions.wait(results, 0, accepted=False)
@@ -144,9 +145,9 @@ class ReadOnlyGatewayService:
     async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource from this node's stored data, with the age of that data."""
         open_to_all: Mapping[str, Mapping[str, Any]] = {
-            operations.GET_HEALTH.name: self._health(),
-            operations.GET_METRICS.name: {"text": self._metrics.render().decode()},
-            operations.LIST_LISTENERS.name: {"items": []},
+            GET_HEALTH.name: self._health(),
+            GET_METRICS.name: {"text": self._metrics.render().decode()},
+            LIST_LISTENERS.name: {"items": []},
         }
         if request.resource in open_to_all:
             return d.ReadReply(json=orjson.dumps(open_to_all[request.resource]))

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from molecule.model import operations
+from molecule.model.operations.base import SUBMIT, ActionOperation, ReadOperation
 from molecule.node.hybrid.relay.allow_list import ALLOWED
 
 _LISTED = Path(__file__).parents[2] / "console/src/api/relayedPermissions.json"
@@ -18,6 +18,6 @@ def _permissions(kind):
 def test_the_console_lists_the_permissions_of_the_relayed_operations():
     listed = {key: set(names) for key, names in json.loads(_LISTED.read_text()).items()}
     assert listed == {
-        "site.read": {"payload.read", *_permissions(operations.ReadOperation)},
-        "site.control": {operations.SUBMIT, *_permissions(operations.ActionOperation)},
+        "site.read": {"payload.read", *_permissions(ReadOperation)},
+        "site.control": {SUBMIT, *_permissions(ActionOperation)},
     }

@@ -10,7 +10,7 @@ from molecule.api.access.environments import EnvironmentName
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import FRESH, parameter_docs
-from molecule.model.access_operations import encryption
+from molecule.model.operations import encryption
 
 _PATH: Final = "/environments/{environment}/encryption"
 _SHOW: Final = (FRESH,)

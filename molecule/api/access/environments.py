@@ -15,7 +15,7 @@ from molecule.api.schemas.tenants import (
     QuotaBody,
 )
 from molecule.api.schemas.versions import DependencyList
-from molecule.model.access_operations import environments
+from molecule.model.operations import environments
 
 EnvironmentName = Annotated[str, Path(min_length=1, max_length=256)]
 _SHOW: Final = (FRESH,)

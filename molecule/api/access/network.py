@@ -10,8 +10,8 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter, parameter_docs
 from molecule.api.schemas.requests import Text
-from molecule.model.access_operations import network
 from molecule.model.network.report import NetworkReport
+from molecule.model.operations import network
 
 _LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
 

@@ -17,8 +17,8 @@ from molecule.api.http.api_context import ApiContext, json_response
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import Parameter
 from molecule.api.middleware.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
-from molecule.model.access_operations import oidc
 from molecule.model.errors import InvalidInput
+from molecule.model.operations import oidc
 
 _COOKIE: Final = f"{COOKIE_PREFIX}oidc"
 """Holds the secret of a sign-in and the path to return to, separated by a dot."""

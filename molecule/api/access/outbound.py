@@ -10,7 +10,7 @@ from molecule.api.access.environments import EnvironmentName
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, parameter_docs
-from molecule.model.access_operations import outbound
+from molecule.model.operations import outbound
 from molecule.model.settings.outbound_list import ENTRIES_MAX
 
 _PATH: Final = "/environments/{environment}/outbound"

@@ -10,7 +10,7 @@ from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
-from molecule.model.access_operations import roles as operations
+from molecule.model.operations import roles as operations
 
 _SHOW: Final = (FRESH,)
 _GRANTS: Final = (

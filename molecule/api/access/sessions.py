@@ -14,9 +14,9 @@ from molecule.api.http.api_context import ApiContext, json_response, request_cal
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter
 from molecule.api.middleware.session_cookie import csrf_token, set_session_cookie
-from molecule.model.access_operations import identity, oidc
 from molecule.model.errors import Forbidden, InvalidInput, Unauthenticated
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
+from molecule.model.operations import identity, oidc
 
 _LIST: Final = (Parameter("user", "Name of the user."), *PAGE)
 

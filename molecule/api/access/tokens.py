@@ -10,7 +10,7 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE
-from molecule.model.access_operations import identity
+from molecule.model.operations import identity
 
 _DAY_MS: Final = 86_400_000
 Name = Annotated[str, Path(min_length=1, max_length=256)]

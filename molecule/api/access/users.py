@@ -11,7 +11,7 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE
-from molecule.model.access_operations import identity
+from molecule.model.operations import identity
 
 Password = Annotated[str, Field(max_length=1024)]
 

@@ -15,10 +15,10 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
 from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
-from molecule.model.access_operations import design
-from molecule.model.access_operations.design import DraftArguments
 from molecule.model.errors import InvalidInput
-from molecule.model.operations import ActionOperation
+from molecule.model.operations import design
+from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.design import DraftArguments
 
 _LIST: Final = (
     Parameter("environment", "Only the drafts for this environment."),

@@ -24,10 +24,10 @@ from molecule.api.http.disconnect import cancel_on_disconnect
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
-from molecule.model.access_operations import design
-from molecule.model.access_operations.design import TaskArguments
 from molecule.model.errors import InvalidInput, LimitExceeded
-from molecule.model.operations import ActionOperation
+from molecule.model.operations import design
+from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.design import TaskArguments
 
 _BODY_LIMIT: Final = "submission_body_bytes_max"
 

@@ -13,8 +13,8 @@ from typing import Final
 import orjson
 
 from molecule.api.http.node_client import NodeClient, build_read_request
-from molecule.model import operations
 from molecule.model.errors import MoleculeError, Overloaded, Unavailable
+from molecule.model.operations.gateway import GET_CHANGE_FEED
 
 PATH: Final = "/api/v1/events"
 STOP_KEY: Final = "stop_stream"
@@ -105,7 +105,7 @@ class SharedFeed:
             return self._latest
 
     async def _poll(self) -> Feed | None:
-        request = build_read_request(operations.GET_CHANGE_FEED)
+        request = build_read_request(GET_CHANGE_FEED)
         try:
             reply = await self._node_client.read(request, timeout_s=_POLL_TIMEOUT_S)
         except MoleculeError:

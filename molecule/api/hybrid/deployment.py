@@ -11,6 +11,14 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes.credentials import CredentialBody, Name
 from molecule.model.hybrid import deployment
+from molecule.model.operations.site_deployment import (
+    ATTACH_ENVIRONMENT,
+    DELETE_SITE_CREDENTIAL,
+    DETACH_ENVIRONMENT,
+    GET_ROLLOUT,
+    RESUME_ROLLOUT,
+    SET_SITE_CREDENTIAL,
+)
 
 _ENVIRONMENT: Final = "/environments/{environment}"
 _CREDENTIAL: Final = "/credentials/{environment}/{credential}/sites/{site}"
@@ -133,30 +141,30 @@ def router(api: ApiContext) -> APIRouter:
     @routes.put(f"{_ENVIRONMENT}/sites", **attached, openapi_extra=request_body_docs(AttachBody))
     async def attach_environment(request: Request, environment: EnvironmentName) -> Response:
         """Attach an environment to sites, replacing its previous attachment."""
-        operation = deployment.ATTACH_ENVIRONMENT
+        operation = ATTACH_ENVIRONMENT
         return await api.run_action(request, operation, environment, model=AttachBody)
 
     @routes.delete(f"{_ENVIRONMENT}/sites", **attached)
     async def detach_environment(request: Request, environment: EnvironmentName) -> Response:
         """Detach an environment. Its processes keep running at the sites, as local ones."""
-        return await api.run_action(request, deployment.DETACH_ENVIRONMENT, environment)
+        return await api.run_action(request, DETACH_ENVIRONMENT, environment)
 
     @routes.get(f"{_ENVIRONMENT}/rollout", **rollout)
     async def show_rollout(request: Request, environment: EnvironmentName) -> Response:
         """Show the desired and the actual versions at each site of an environment."""
-        return await api.read(request, deployment.GET_ROLLOUT, name=environment, query=())
+        return await api.read(request, GET_ROLLOUT, name=environment, query=())
 
     @routes.post(f"{_ENVIRONMENT}/rollout/resume", **rollout)
     async def resume_rollout(request: Request, environment: EnvironmentName) -> Response:
         """Start the next stage despite a halt, a soak or an offline site, and retry refusals."""
-        return await api.run_action(request, deployment.RESUME_ROLLOUT, environment)
+        return await api.run_action(request, RESUME_ROLLOUT, environment)
 
     @routes.put(_CREDENTIAL, **credential_docs, openapi_extra=request_body_docs(CredentialBody))
     async def set_site_credential(
         request: Request, environment: Name, credential: Name, site: Name
     ) -> Response:
         """Set a credential for one site. The hub stores it in a form that it cannot decrypt."""
-        operation, name = deployment.SET_SITE_CREDENTIAL, f"{environment}/{credential}/{site}"
+        operation, name = SET_SITE_CREDENTIAL, f"{environment}/{credential}/{site}"
         return await api.run_action(request, operation, name, model=CredentialBody)
 
     @routes.delete(_CREDENTIAL, **credential_docs)
@@ -165,6 +173,6 @@ def router(api: ApiContext) -> APIRouter:
     ) -> Response:
         """Delete a credential for one site, which then gets the value for all sites, if any."""
         name = f"{environment}/{credential}/{site}"
-        return await api.run_action(request, deployment.DELETE_SITE_CREDENTIAL, name)
+        return await api.run_action(request, DELETE_SITE_CREDENTIAL, name)
 
     return routes

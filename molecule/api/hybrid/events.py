@@ -9,9 +9,9 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter, parameter_docs
-from molecule.model import operations
-from molecule.model.hybrid import events
 from molecule.model.naming.site_addresses import NAME_PATTERN, Target
+from molecule.model.operations.site_events import LIST_OUTBOXES
+from molecule.model.operations.tables_queues_triggers import PURGE_QUEUE
 
 _LIST: Final = (Parameter("environment", "Only events sent from this environment."), *PAGE)
 _Name = Annotated[str, Path(pattern=f"^{NAME_PATTERN}$")]
@@ -67,7 +67,7 @@ def router(api: ApiContext) -> APIRouter:
     @routes.get("/site-outbox", **response_docs(OutboxPage), openapi_extra=parameter_docs(_LIST))
     async def site_outbox(request: Request) -> Response:
         """List the destinations of `site.send`, with their waiting events and last errors."""
-        return await api.read(request, events.LIST_OUTBOXES, query=_LIST)
+        return await api.read(request, LIST_OUTBOXES, query=_LIST)
 
     @routes.post(
         "/site-outbox/{environment}/{site}/{target_environment}/{process}/purge",
@@ -79,6 +79,6 @@ def router(api: ApiContext) -> APIRouter:
     ) -> Response:
         """Permanently delete the events that wait for one destination."""
         name = f"{environment}/{Target(site, target_environment, process).outbox}"
-        return await api.run_action(request, operations.PURGE_QUEUE, name, model=PurgeOutboxBody)
+        return await api.run_action(request, PURGE_QUEUE, name, model=PurgeOutboxBody)
 
     return routes

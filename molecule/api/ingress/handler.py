@@ -32,7 +32,6 @@ from molecule.api.ingress.route_table import ListenerRoute, RouteTable
 from molecule.api.ingress.site_route_tables import SiteRouteTables
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
 from molecule.component.listener_protocols import CHECKED_AUTHS
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     DeadlineExceeded,
@@ -41,6 +40,10 @@ from molecule.model.errors import (
     MoleculeError,
     NotFound,
     Unavailable,
+)
+from molecule.model.operations.gateway import (
+    AUTHENTICATE_LISTENER_REQUEST,
+    ListenerRequestArguments,
 )
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.wire.v1.door_pb2 import Submission, SubmitResult, UnverifiedRequest
@@ -189,13 +192,13 @@ async def _authenticate(
     """
     if route.auth not in CHECKED_AUTHS:
         return ""
-    arguments = operations.ListenerRequestArguments(
+    arguments = ListenerRequestArguments(
         environment=route.environment,
         listener=f"{route.method} {route.path}",
         headers=request_parser.signature_inputs(request),
     )
     act_request = build_act_request(
-        operations.AUTHENTICATE_LISTENER_REQUEST,
+        AUTHENTICATE_LISTENER_REQUEST,
         route.process,
         arguments,
         caller=request.caller(),

@@ -17,9 +17,9 @@ from molecule.api.http.node_client import NodeClient, build_read_request
 from molecule.api.http.problems import MethodNotAllowed
 from molecule.api.http.retry import RetryTiming
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.model.naming import http_path
+from molecule.model.operations.gateway import LIST_LISTENERS
 
 NO_LISTENER: Final = "no listener is deployed at this path"
 _SITE_READ_INTERVAL_S: Final = 0.1
@@ -154,7 +154,7 @@ class RouteTable:
                 self._routes, self._requested_s = routes, requested_s
 
     async def _read(self, arrived_s: float, *, fresh: bool) -> list[ListenerRoute]:
-        read_request = build_read_request(operations.LIST_LISTENERS, fresh=fresh)
+        read_request = build_read_request(LIST_LISTENERS, fresh=fresh)
         read_request.credentials.site = self._site
         # Time spent waiting for the lock counts towards the deadline.
         until_s = arrived_s + self._limits.gateway_wait_for_leader_ms / 1000

@@ -13,9 +13,9 @@ from molecule.api.http import submissions
 from molecule.api.http.api_context import ApiContext, request_caller
 from molecule.api.http.node_client import Caller
 from molecule.api.http.submissions import SubmissionTarget
-from molecule.model.access_operations import mcp
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model.operations import mcp
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.wire.v1.door_pb2 import AwaitRequest, SubmitResult
 

@@ -14,9 +14,9 @@ from molecule.api.http import bodies
 from molecule.api.http.api_context import ApiContext, request_caller, with_definite_errors
 from molecule.api.mcp import process_tools
 from molecule.api.routes.executions import FILTERS
-from molecule.model import operations
-from molecule.model.access_operations import design
 from molecule.model.encoding import lossless_json
+from molecule.model.operations import design
+from molecule.model.operations.executions import EXPLAIN_EXECUTION, LIST_EXECUTIONS
 
 
 class _Arguments(BaseModel):
@@ -85,12 +85,12 @@ async def call(
             pending = process_tools.fetch_result(api, request_caller(request), execution)
             return process_tools.describe(await with_definite_errors(pending))
         case _Why(execution=execution):
-            response = await api.read(request, operations.EXPLAIN_EXECUTION, name=execution)
+            response = await api.read(request, EXPLAIN_EXECUTION, name=execution)
         case _Lint() as files:
             response = await editing.send_task(api, request, design.LINT, files)
         case search:
             query = urlencode({key: value for key, value in search if value})
             filtered = Request({**request.scope, "query_string": query.encode()})
-            response = await api.read(filtered, operations.LIST_EXECUTIONS, query=FILTERS)
+            response = await api.read(filtered, LIST_EXECUTIONS, query=FILTERS)
     value: dict[str, Any] = lossless_json.loads_stored(bytes(response.body))
     return value

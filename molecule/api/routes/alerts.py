@@ -19,7 +19,14 @@ from molecule.api.schemas.alerts import (
     TestBody,
     TestedShape,
 )
-from molecule.model import operations
+from molecule.model.operations.alerts import (
+    ACKNOWLEDGE_ALERT,
+    END_SILENCE,
+    GET_ALERT,
+    LIST_ALERTS,
+    SILENCE_ALERTS,
+    TEST_ALERT,
+)
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("all", "If `true`, include resolved alerts.", "flag"), FRESH)
@@ -36,7 +43,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def alerts(request: Request) -> Response:
         """List the firing alerts and the active silences."""
-        return await api.read(request, operations.LIST_ALERTS, query=_LIST)
+        return await api.read(request, LIST_ALERTS, query=_LIST)
 
     @routes.get(
         "/alerts/{name}",
@@ -45,7 +52,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def alert(request: Request, name: Name) -> Response:
         """Get an alert, including the recommended first action."""
-        return await api.read(request, operations.GET_ALERT, name=name, query=_SHOW)
+        return await api.read(request, GET_ALERT, name=name, query=_SHOW)
 
     @routes.post(
         "/alerts/{name}/acknowledge",
@@ -54,9 +61,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def acknowledge(request: Request, name: Name) -> Response:
         """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
-        return await api.run_action(
-            request, operations.ACKNOWLEDGE_ALERT, name, model=AcknowledgeBody
-        )
+        return await api.run_action(request, ACKNOWLEDGE_ALERT, name, model=AcknowledgeBody)
 
     @routes.post(
         "/alerts/{name}/silence",
@@ -65,18 +70,18 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def silence(request: Request, name: Name) -> Response:
         """Silence notifications for alerts with this name for a time. The name `*` matches all."""
-        return await api.run_action(request, operations.SILENCE_ALERTS, name, model=SilenceBody)
+        return await api.run_action(request, SILENCE_ALERTS, name, model=SilenceBody)
 
     @routes.delete("/alerts/silences/{silence_id}", **response_docs(SilencedShape))
     async def unsilence(request: Request, silence_id: SilenceId) -> Response:
         """Remove a silence. Notifications are sent for alerts that are still firing."""
-        return await api.run_action(request, operations.END_SILENCE, silence_id)
+        return await api.run_action(request, END_SILENCE, silence_id)
 
     @routes.post(
         "/alerts/test", **response_docs(TestedShape), openapi_extra=request_body_docs(TestBody)
     )
     async def test(request: Request) -> Response:
         """Fire a test alert to check that notifications are delivered."""
-        return await api.run_action(request, operations.TEST_ALERT, model=TestBody)
+        return await api.run_action(request, TEST_ALERT, model=TestBody)
 
     return routes

@@ -10,7 +10,7 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
-from molecule.model import operations
+from molecule.model.operations.executions import DECIDE_APPROVAL, GET_APPROVAL, LIST_APPROVALS
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (
@@ -107,7 +107,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def approvals(request: Request) -> Response:
         """List the pending approvals of all executions."""
-        return await api.read(request, operations.LIST_APPROVALS, query=_LIST)
+        return await api.read(request, LIST_APPROVALS, query=_LIST)
 
     @routes.get(
         "/approvals/{approval}",
@@ -116,7 +116,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def approval(request: Request, approval: Name) -> Response:
         """Get a pending approval, or its decision if it has been decided."""
-        return await api.read(request, operations.GET_APPROVAL, name=approval, query=_SHOW)
+        return await api.read(request, GET_APPROVAL, name=approval, query=_SHOW)
 
     @routes.post(
         "/approvals/{approval}/decision",
@@ -129,8 +129,6 @@ def router(api: ApiContext) -> APIRouter:
         Repeating the same decision succeeds. A different decision is rejected with the code
         `decided`.
         """
-        return await api.run_action(
-            request, operations.DECIDE_APPROVAL, approval, model=DecisionBody
-        )
+        return await api.run_action(request, DECIDE_APPROVAL, approval, model=DecisionBody)
 
     return routes

@@ -12,7 +12,15 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import BulkBody, LeverBody, MaintenanceBody
 from molecule.api.schemas.responses import ClusterShape
-from molecule.model import operations
+from molecule.model.operations.cluster import LIST_CHANGES, SET_MAINTENANCE
+from molecule.model.operations.dead_letters import (
+    GET_BULK_ACTION,
+    LIST_BULK_ACTIONS,
+    LIST_BULK_ITEMS,
+    START_BULK_ACTION,
+    STOP_BULK_ACTION,
+    BulkArguments,
+)
 
 _SHOW: Final = (FRESH,)
 _CHANGES: Final = (
@@ -132,8 +140,8 @@ def router(api: ApiContext) -> APIRouter:
     async def begin(request: Request) -> Response:
         """Start a bulk action on all items that match a filter. It runs in the background."""
         body = await api.small_body(request, BulkBody)
-        arguments = cast("operations.BulkArguments", body.model_dump())
-        return await api.act(request, operations.START_BULK_ACTION, "", arguments)
+        arguments = cast("BulkArguments", body.model_dump())
+        return await api.act(request, START_BULK_ACTION, "", arguments)
 
     @routes.post(
         "/bulk-actions/{bulk}/stop",
@@ -142,7 +150,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def stop(request: Request, bulk: BulkName) -> Response:
         """Stop a bulk action. Items that were already processed are not reverted."""
-        return await api.run_action(request, operations.STOP_BULK_ACTION, bulk, model=LeverBody)
+        return await api.run_action(request, STOP_BULK_ACTION, bulk, model=LeverBody)
 
     return routes
 
@@ -156,7 +164,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def bulks(request: Request) -> Response:
         """List the retained bulk actions, newest first."""
-        return await api.read(request, operations.LIST_BULK_ACTIONS, query=PAGE)
+        return await api.read(request, LIST_BULK_ACTIONS, query=PAGE)
 
     @routes.get(
         "/bulk-actions/{bulk}",
@@ -165,7 +173,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def bulk(request: Request, bulk: BulkName) -> Response:
         """Get a bulk action's progress and its item counts by outcome."""
-        return await api.read(request, operations.GET_BULK_ACTION, name=bulk, query=_SHOW)
+        return await api.read(request, GET_BULK_ACTION, name=bulk, query=_SHOW)
 
     @routes.get(
         "/bulk-actions/{bulk}/items",
@@ -174,7 +182,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def items(request: Request, bulk: BulkName) -> Response:
         """List the items of a bulk action with their outcomes."""
-        return await api.read(request, operations.LIST_BULK_ITEMS, name=bulk, query=PAGE)
+        return await api.read(request, LIST_BULK_ITEMS, name=bulk, query=PAGE)
 
 
 def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
@@ -186,7 +194,7 @@ def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
     )
     async def changes(request: Request) -> Response:
         """List the change history: deployments, settings, overrides, membership and upgrades."""
-        return await api.read(request, operations.LIST_CHANGES, query=_CHANGES)
+        return await api.read(request, LIST_CHANGES, query=_CHANGES)
 
     @routes.post(
         "/cluster/maintenance",
@@ -199,4 +207,4 @@ def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
         During maintenance, no executions are started. With the mode `refuse`, new submissions are
         also rejected.
         """
-        return await api.run_action(request, operations.SET_MAINTENANCE, model=MaintenanceBody)
+        return await api.run_action(request, SET_MAINTENANCE, model=MaintenanceBody)

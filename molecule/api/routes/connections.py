@@ -11,7 +11,13 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import EmptyBody, LeverBody, LimitBody
-from molecule.model import operations
+from molecule.model.operations.connections import (
+    GET_CONNECTION,
+    LIST_CONNECTIONS,
+    OVERRIDE_CONNECTION,
+    TEST_CONNECTION,
+    OverrideArguments,
+)
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -127,7 +133,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def connections(request: Request) -> Response:
         """List connections with their circuit breakers and rate limits, by environment and name."""
-        return await api.read(request, operations.LIST_CONNECTIONS, query=_LIST)
+        return await api.read(request, LIST_CONNECTIONS, query=_LIST)
 
     @routes.get(
         "/connections/{environment}/{connection}",
@@ -137,7 +143,7 @@ def router(api: ApiContext) -> APIRouter:
     async def connection(request: Request, environment: Name, connection: Name) -> Response:
         """Get a connection, including whether it allows calls and how much work is waiting."""
         name = f"{environment}/{connection}"
-        return await api.read(request, operations.GET_CONNECTION, name=name, query=_SHOW)
+        return await api.read(request, GET_CONNECTION, name=name, query=_SHOW)
 
     @routes.post(
         "/connections/{environment}/{connection}/test",
@@ -147,7 +153,7 @@ def router(api: ApiContext) -> APIRouter:
     async def test_connection(request: Request, environment: Name, connection: Name) -> Response:
         """Test a connection from every node with a minimal, harmless request to its target."""
         name = f"{environment}/{connection}"
-        return await api.run_action(request, operations.TEST_CONNECTION, name, model=EmptyBody)
+        return await api.run_action(request, TEST_CONNECTION, name, model=EmptyBody)
 
     _add_overrides(routes, api)
     return routes
@@ -157,11 +163,9 @@ def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
     def add(override: str, doc: str, model: type[BaseModel] = LeverBody) -> None:
         async def endpoint(request: Request, environment: Name, connection: Name) -> Response:
             body = await api.small_body(request, model)
-            arguments = cast(
-                "operations.OverrideArguments", {"lever": override, **body.model_dump()}
-            )
+            arguments = cast("OverrideArguments", {"lever": override, **body.model_dump()})
             name = f"{environment}/{connection}"
-            return await api.act(request, operations.OVERRIDE_CONNECTION, name, arguments)
+            return await api.act(request, OVERRIDE_CONNECTION, name, arguments)
 
         endpoint.__doc__ = doc
         routes.post(

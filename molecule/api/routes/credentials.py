@@ -10,7 +10,12 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter
-from molecule.model import operations
+from molecule.model.operations.connections import (
+    DELETE_CREDENTIAL,
+    LIST_CREDENTIALS,
+    REWRAP_CREDENTIALS,
+    SET_CREDENTIAL,
+)
 
 _LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
 Name = Annotated[str, Path(min_length=1, max_length=128)]
@@ -97,7 +102,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def credentials(request: Request) -> Response:
         """List credentials by environment and name, without their values."""
-        return await api.read(request, operations.LIST_CREDENTIALS, query=_LIST)
+        return await api.read(request, LIST_CREDENTIALS, query=_LIST)
 
     @routes.put(
         "/credentials/{environment}/{credential}",
@@ -110,7 +115,7 @@ def router(api: ApiContext) -> APIRouter:
         If the outcome is unknown, check whether the credential changed before retrying.
         """
         name = f"{environment}/{credential}"
-        return await api.run_action(request, operations.SET_CREDENTIAL, name, model=CredentialBody)
+        return await api.run_action(request, SET_CREDENTIAL, name, model=CredentialBody)
 
     @routes.delete(
         "/credentials/{environment}/{credential}",
@@ -120,7 +125,7 @@ def router(api: ApiContext) -> APIRouter:
     async def delete(request: Request, environment: Name, credential: Name) -> Response:
         """Delete a credential and return its metadata."""
         name = f"{environment}/{credential}"
-        return await api.run_action(request, operations.DELETE_CREDENTIAL, name)
+        return await api.run_action(request, DELETE_CREDENTIAL, name)
 
     @routes.post(
         "/credentials/wrap",
@@ -130,6 +135,6 @@ def router(api: ApiContext) -> APIRouter:
     async def wrap(request: Request) -> Response:
         """Re-encrypt credentials with the responding node's first master key."""
         body = await api.small_body(request, WrapBody)
-        return await api.act(request, operations.REWRAP_CREDENTIALS, body.environment, None)
+        return await api.act(request, REWRAP_CREDENTIALS, body.environment, None)
 
     return routes

@@ -11,7 +11,13 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.dead_letters import DeadLetter, DeadLetterPage
 from molecule.api.schemas.requests import DiscardBody, RedriveBody
-from molecule.model import operations
+from molecule.model.operations.dead_letters import (
+    DISCARD_DEAD_LETTER,
+    GET_DEAD_LETTER,
+    LIST_DEAD_LETTERS,
+    REDRIVE_DEAD_LETTER,
+    RedriveArguments,
+)
 
 _SHOW: Final = (FRESH,)
 _FILTERS: Final = (
@@ -52,7 +58,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def dead_letters(request: Request) -> Response:
         """List dead letters, newest first."""
-        return await api.read(request, operations.LIST_DEAD_LETTERS, query=_FILTERS)
+        return await api.read(request, LIST_DEAD_LETTERS, query=_FILTERS)
 
     @routes.get(
         "/deadletters/{dead_letter}",
@@ -61,7 +67,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def dead_letter(request: Request, dead_letter: DeadLetterId) -> Response:
         """Get a dead letter with its document."""
-        return await api.read(request, operations.GET_DEAD_LETTER, name=dead_letter, query=_SHOW)
+        return await api.read(request, GET_DEAD_LETTER, name=dead_letter, query=_SHOW)
 
     _add_actions(routes, api)
     return routes
@@ -80,9 +86,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
         Resolving the last one that holds a concurrency key releases it.
         """
-        return await api.run_action(
-            request, operations.DISCARD_DEAD_LETTER, dead_letter, model=DiscardBody
-        )
+        return await api.run_action(request, DISCARD_DEAD_LETTER, dead_letter, model=DiscardBody)
 
     @routes.post(
         "/deadletters/{dead_letter}/redrive",
@@ -99,7 +103,5 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
         body = await bodies.read(
             request, RedriveBody, limits=limits, limit="submission_body_bytes_max"
         )
-        arguments = cast(
-            "operations.RedriveArguments", body.model_dump(exclude_unset=True, by_alias=True)
-        )
-        return await api.act(request, operations.REDRIVE_DEAD_LETTER, dead_letter, arguments)
+        arguments = cast("RedriveArguments", body.model_dump(exclude_unset=True, by_alias=True))
+        return await api.act(request, REDRIVE_DEAD_LETTER, dead_letter, arguments)

@@ -14,8 +14,9 @@ from molecule.api.routes.processes import ProcessText
 from molecule.api.schemas.requests import ApplyBody
 from molecule.api.schemas.responses import Applied
 from molecule.api.schemas.versions import ApplyPlanShape, EnvironmentFiles
-from molecule.model import operations
 from molecule.model.errors import InvalidInput
+from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.deployments import APPLY, EXPORT_FILES, PLAN_APPLY, ApplyArguments
 
 _APPLY: Final = (
     Parameter("environment", "Environment to apply the files to. Required."),
@@ -51,11 +52,9 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def files(request: Request, environment: ProcessText) -> Response:
         """Export the active files of an environment. Applying them again changes nothing."""
-        return await api.read(request, operations.EXPORT_FILES, name=environment, query=_SHOW)
+        return await api.read(request, EXPORT_FILES, name=environment, query=_SHOW)
 
-    async def send_files(
-        request: Request, operation: operations.ActionOperation[operations.ApplyArguments]
-    ) -> Response:
+    async def send_files(request: Request, operation: ActionOperation[ApplyArguments]) -> Response:
         query = query_parameters.validate(request, _APPLY, limits=limits)
         environment = query.get("environment", "")
         if not environment:
@@ -63,7 +62,7 @@ def router(api: ApiContext) -> APIRouter:
             raise InvalidInput(message, field="environment")
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
         files = repository_files.decode(body.files, limits=limits)
-        arguments = operations.ApplyArguments(settings_only=query.get("settings_only") == "true")
+        arguments = ApplyArguments(settings_only=query.get("settings_only") == "true")
         if query.get("prune") == "true":
             arguments["prune"] = True
         if query.get("process"):
@@ -76,7 +75,7 @@ def router(api: ApiContext) -> APIRouter:
 
     async def apply(request: Request) -> Response:
         """Deploy a repository's files to an environment. Unchanged processes keep their version."""
-        return await send_files(request, operations.APPLY)
+        return await send_files(request, APPLY)
 
     # One handler has two paths: `/apply` matches the CLI, and `/processes` names the resource.
     extra = request_body_docs(ApplyBody, query_parameters.parameter_docs(_APPLY))
@@ -86,6 +85,6 @@ def router(api: ApiContext) -> APIRouter:
     @routes.post("/apply/plan", **response_docs(ApplyPlanShape), openapi_extra=extra)
     async def plan(request: Request) -> Response:
         """Preview the changes, effects and missing prerequisites of applying these files."""
-        return await send_files(request, operations.PLAN_APPLY)
+        return await send_files(request, PLAN_APPLY)
 
     return routes

@@ -15,7 +15,7 @@ from molecule.api.http.query_parameters import WAIT
 from molecule.api.routes.processes import ProcessText
 from molecule.api.schemas.requests import DryRunBody
 from molecule.api.schemas.responses import DryRunShape
-from molecule.model import operations
+from molecule.model.operations.processes import DRY_RUN, DryRunArguments
 from molecule.wire.v1.door_pb2 import ReadReply
 
 _PARAMETERS: Final = (WAIT,)
@@ -41,10 +41,8 @@ def router(api: ApiContext) -> APIRouter:
             request, DryRunBody, limits=limits, limit="submission_body_bytes_max"
         )
         fields = body.model_dump(exclude={"input", "expires"}) | {"documents": body.values}
-        arguments = cast("operations.DryRunArguments", fields)
-        act_request = build_act_request(
-            operations.DRY_RUN, process, arguments, caller=request_caller(request)
-        )
+        arguments = cast("DryRunArguments", fields)
+        act_request = build_act_request(DRY_RUN, process, arguments, caller=request_caller(request))
 
         def attempt(left_s: float) -> Awaitable[ReadReply]:
             act_request.wait_ms = int(left_s * 1_000)

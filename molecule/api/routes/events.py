@@ -16,8 +16,8 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.event_streams import STOP_KEY, Cursor, SharedFeed
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import Parameter
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model.operations.cluster import LIST_TOPICS
 
 _MEDIA_TYPE: Final = "text/event-stream"
 _RESUME_HEADER: Final = "Last-Event-ID"
@@ -90,7 +90,7 @@ class _EventStream(StreamingResponse):
             await super().__call__(scope, receive, send)
 
     async def _authorize(self) -> frozenset[str]:
-        reply = await self._api.read(self._request, operations.LIST_TOPICS, query=_QUERY)
+        reply = await self._api.read(self._request, LIST_TOPICS, query=_QUERY)
         self._authorized_s = asyncio.get_running_loop().time()
         return frozenset(orjson.loads(reply.body)["items"])
 

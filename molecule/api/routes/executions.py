@@ -34,8 +34,18 @@ from molecule.api.schemas.responses import (
     Submitted,
     TimelinePage,
 )
-from molecule.model import operations
 from molecule.model.errors import LimitExceeded, Purged
+from molecule.model.operations.executions import (
+    CANCEL_EXECUTION,
+    EXPLAIN_EXECUTION,
+    FAIL_EXECUTION,
+    GET_EXECUTION,
+    GET_TIMELINE,
+    LIST_EXECUTIONS,
+    RELEASE_EXECUTION,
+    RESOLVE_EXECUTION,
+    ResolveArguments,
+)
 from molecule.model.runtime.execution_states import ACTIVE
 from molecule.wire.v1.door_pb2 import AwaitReply, AwaitRequest
 
@@ -142,7 +152,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def find(request: Request) -> Response:
         """Search executions by text, process, state, environment, keys, cause and time."""
-        return await api.read(request, operations.LIST_EXECUTIONS, query=FILTERS)
+        return await api.read(request, LIST_EXECUTIONS, query=FILTERS)
 
     @routes.get(
         "/executions/{execution}",
@@ -151,7 +161,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def show(request: Request, execution: ExecutionName) -> Response:
         """Get an execution, including its state, node, attempts and in-doubt effects."""
-        return await api.read(request, operations.GET_EXECUTION, name=execution, query=_FRESH)
+        return await api.read(request, GET_EXECUTION, name=execution, query=_FRESH)
 
     @routes.get(
         "/executions/{execution}/timeline",
@@ -160,7 +170,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def timeline(request: Request, execution: ExecutionName) -> Response:
         """List an execution's timeline events, oldest first, including rejected commands."""
-        return await api.read(request, operations.GET_TIMELINE, name=execution, query=PAGE)
+        return await api.read(request, GET_TIMELINE, name=execution, query=PAGE)
 
     @routes.get(
         "/executions/{execution}/why",
@@ -169,7 +179,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def why(request: Request, execution: ExecutionName) -> Response:
         """Explain an execution's state and placement, with the log index of each decision."""
-        return await api.read(request, operations.EXPLAIN_EXECUTION, name=execution, query=_FRESH)
+        return await api.read(request, EXPLAIN_EXECUTION, name=execution, query=_FRESH)
 
     @routes.get(
         "/executions/{execution}/result",
@@ -202,9 +212,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def cancel(request: Request, execution: ExecutionName) -> Response:
         """Cancel an execution that has not finished."""
-        return await api.run_action(
-            request, operations.CANCEL_EXECUTION, execution, model=CancelBody
-        )
+        return await api.run_action(request, CANCEL_EXECUTION, execution, model=CancelBody)
 
     @routes.post(
         "/executions/{execution}/resolve",
@@ -224,8 +232,8 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
                 allowed=limits.answers_per_resolution_max,
                 asked=count,
             )
-        arguments = cast("operations.ResolveArguments", body.model_dump(exclude_none=True))
-        return await api.act(request, operations.RESOLVE_EXECUTION, execution, arguments)
+        arguments = cast("ResolveArguments", body.model_dump(exclude_none=True))
+        return await api.act(request, RESOLVE_EXECUTION, execution, arguments)
 
 
 def _add_recovery_actions(
@@ -238,9 +246,7 @@ def _add_recovery_actions(
     )
     async def release(request: Request, execution: ExecutionName) -> Response:
         """Resume a quarantined or held execution where it stopped, and reset its crash count."""
-        return await api.run_action(
-            request, operations.RELEASE_EXECUTION, execution, model=ReleaseBody
-        )
+        return await api.run_action(request, RELEASE_EXECUTION, execution, model=ReleaseBody)
 
     @routes.post(
         "/executions/{execution}/fail",
@@ -249,9 +255,7 @@ def _add_recovery_actions(
     )
     async def fail(request: Request, execution: ExecutionName) -> Response:
         """Abandon a parked execution, which ends as FAILED."""
-        return await api.run_action(
-            request, operations.FAIL_EXECUTION, execution, model=ReleaseBody
-        )
+        return await api.run_action(request, FAIL_EXECUTION, execution, model=ReleaseBody)
 
     @routes.post(
         "/executions/{execution}/retry",

@@ -16,8 +16,8 @@ from molecule.api.http.node_client import build_read_request
 from molecule.api.http.openapi import response_docs
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.schemas.responses import Alive, Readiness
-from molecule.model import operations
 from molecule.model.errors import MoleculeError
+from molecule.model.operations.gateway import GET_HEALTH, GET_METRICS
 from molecule.telemetry.metrics import exposition
 from molecule.telemetry.metrics.exposition import MetricsFormat
 
@@ -95,7 +95,7 @@ async def _health(api: ApiContext, request: Request) -> dict[str, Any]:
         "node": "",
         "leader": "",
     }
-    read_request = build_read_request(operations.GET_HEALTH, caller=request_caller(request))
+    read_request = build_read_request(GET_HEALTH, caller=request_caller(request))
     try:
         reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
         health |= orjson.loads(reply.json)
@@ -108,9 +108,7 @@ async def _node_metrics(
     api: ApiContext, request: Request, form: MetricsFormat, *, authorize: bool
 ) -> str | None:
     query = {"form": form, **({"authorize": "true"} if authorize else {})}
-    read_request = build_read_request(
-        operations.GET_METRICS, caller=request_caller(request), query=query
-    )
+    read_request = build_read_request(GET_METRICS, caller=request_caller(request), query=query)
     try:
         reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
         return str(orjson.loads(reply.json)["text"])

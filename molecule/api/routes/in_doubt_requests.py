@@ -10,7 +10,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import Parameter, parameter_docs
 from molecule.api.routes.executions import ExecutionName
-from molecule.model import operations
+from molecule.model.operations.executions import GET_IN_DOUBT_REQUEST
 
 _EFFECT: Final = (Parameter("effect", "Effect key, as listed in the execution's `doubts`."),)
 
@@ -33,8 +33,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def in_doubt_request(request: Request, execution: ExecutionName) -> Response:
         """Get the request of an in-doubt effect, as it was recorded before it was sent."""
-        return await api.read(
-            request, operations.GET_IN_DOUBT_REQUEST, name=execution, query=_EFFECT
-        )
+        return await api.read(request, GET_IN_DOUBT_REQUEST, name=execution, query=_EFFECT)
 
     return routes

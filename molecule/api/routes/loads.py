@@ -13,9 +13,10 @@ from molecule.api.http.openapi import file_response_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter, parameter_docs
 from molecule.api.routes.executions import ExecutionName
 from molecule.api.schemas.monitoring import ExecutionProgress
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput
+from molecule.model.operations.dead_letters import LIST_REJECTED_ROWS
+from molecule.model.operations.executions import GET_PROGRESS
 
 _FORMAT: Final = (Parameter("format", "`csv` (default) or `jsonl` for JSON Lines."),)
 _MEDIA_TYPES: Final = {"csv": "text/csv", "jsonl": "application/x-ndjson"}
@@ -34,7 +35,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def progress(request: Request, execution: ExecutionName) -> Response:
         """Get the rows that an execution has read, written and rejected, its rate and time left."""
-        return await api.read(request, operations.GET_PROGRESS, name=execution, query=(FRESH,))
+        return await api.read(request, GET_PROGRESS, name=execution, query=(FRESH,))
 
     @routes.get(
         "/executions/{execution}/rejected-rows",
@@ -68,7 +69,7 @@ async def _read_all(api: ApiContext, request: Request, execution: str) -> list[A
     size_bytes = 0
     while True:
         reply = await api.fetch(
-            request, operations.LIST_REJECTED_ROWS, name=execution, query=query, fresh=True
+            request, LIST_REJECTED_ROWS, name=execution, query=query, fresh=True
         )
         page, size_bytes = lossless_json.loads_stored(reply.json), size_bytes + len(reply.json)
         if "payloads" in page.get("withheld", ()):

@@ -10,7 +10,12 @@ from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import FRESH, LIMIT, Parameter, parameter_docs
 from molecule.api.routes.executions import ExecutionName
 from molecule.api.schemas.monitoring import Activity, DocumentSample, ExecutionSteps, FailureGroups
-from molecule.model import operations
+from molecule.model.operations.executions import (
+    GET_ACTIVITY,
+    GET_DOCUMENTS,
+    GET_STEPS,
+    LIST_FAILURES,
+)
 
 _SCOPE: Final = (
     Parameter("environment", "Name of the environment."),
@@ -52,7 +57,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def steps(request: Request, execution: ExecutionName) -> Response:
         """Summarize an execution by step and by attempt."""
-        return await api.read(request, operations.GET_STEPS, name=execution, query=(FRESH,))
+        return await api.read(request, GET_STEPS, name=execution, query=(FRESH,))
 
     @routes.get(
         "/executions/{execution}/documents",
@@ -61,18 +66,18 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def documents(request: Request, execution: ExecutionName) -> Response:
         """Get a sample of an execution's input, or of the recorded output of one step."""
-        return await api.read(request, operations.GET_DOCUMENTS, name=execution, query=_STEP)
+        return await api.read(request, GET_DOCUMENTS, name=execution, query=_STEP)
 
     @routes.get(
         "/failures", **response_docs(FailureGroups), openapi_extra=parameter_docs(_FAILURES)
     )
     async def failures(request: Request) -> Response:
         """Group failed executions by environment, process, step and error code."""
-        return await api.read(request, operations.LIST_FAILURES, query=_FAILURES)
+        return await api.read(request, LIST_FAILURES, query=_FAILURES)
 
     @routes.get("/activity", **response_docs(Activity), openapi_extra=parameter_docs(_ACTIVITY))
     async def activity(request: Request) -> Response:
         """Count finished executions by outcome, over time and by process."""
-        return await api.read(request, operations.GET_ACTIVITY, query=_ACTIVITY)
+        return await api.read(request, GET_ACTIVITY, query=_ACTIVITY)
 
     return routes

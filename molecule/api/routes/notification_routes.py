@@ -12,7 +12,11 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter
 from molecule.api.routes.connections import TestedPage
 from molecule.api.schemas.requests import EmptyBody
-from molecule.model import operations
+from molecule.model.operations.alerts import (
+    GET_NOTIFICATION_ROUTE,
+    LIST_NOTIFICATION_ROUTES,
+    TEST_NOTIFICATION_ROUTE,
+)
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
@@ -51,7 +55,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def routes(request: Request) -> Response:
         """List the notification routes and the alerts that each receives."""
-        return await api.read(request, operations.LIST_NOTIFICATION_ROUTES, query=_LIST)
+        return await api.read(request, LIST_NOTIFICATION_ROUTES, query=_LIST)
 
     @paths.get(
         "/routes/{environment}/{route}",
@@ -61,7 +65,7 @@ def router(api: ApiContext) -> APIRouter:
     async def route(request: Request, environment: Name, route: Name) -> Response:
         """Get a notification route, including when it last sent a still-active notification."""
         return await api.read(
-            request, operations.GET_NOTIFICATION_ROUTE, name=f"{environment}/{route}", query=_SHOW
+            request, GET_NOTIFICATION_ROUTE, name=f"{environment}/{route}", query=_SHOW
         )
 
     @paths.post(
@@ -72,7 +76,7 @@ def router(api: ApiContext) -> APIRouter:
     async def test_route(request: Request, environment: Name, route: Name) -> Response:
         """Send a test notification through a route. Returns a result for each node that tried."""
         return await api.run_action(
-            request, operations.TEST_NOTIFICATION_ROUTE, f"{environment}/{route}", model=EmptyBody
+            request, TEST_NOTIFICATION_ROUTE, f"{environment}/{route}", model=EmptyBody
         )
 
     return paths

@@ -21,8 +21,22 @@ from molecule.api.schemas.requests import (
 )
 from molecule.api.schemas.responses import Deletion, ProcessPage, ProcessShape
 from molecule.api.schemas.versions import Activated, VersionDiff, VersionSources
-from molecule.model import operations
-from molecule.model.access_operations import environments
+from molecule.model.operations import environments
+from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.deployments import GET_VERSION, PROMOTE, ROLL_BACK
+from molecule.model.operations.processes import (
+    DELETE_PROCESS,
+    FREEZE_PROCESS,
+    GET_PROCESS,
+    LIST_PROCESSES,
+    PAUSE_PROCESS,
+    PLAN_DELETE_PROCESS,
+    RESUME_PROCESS,
+    SET_LOG_LEVEL,
+    SETTLE_KEY,
+    STOP_PROCESS,
+    ProcessArguments,
+)
 
 _FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 _SHOW: Final = (FRESH,)
@@ -53,7 +67,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def find(request: Request) -> Response:
         """List the deployed processes, ordered by name."""
-        return await api.read(request, operations.LIST_PROCESSES, query=_FILTERS)
+        return await api.read(request, LIST_PROCESSES, query=_FILTERS)
 
     @routes.get(
         "/processes/{process}",
@@ -62,7 +76,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def show(request: Request, process: ProcessText) -> Response:
         """Get a process with its versions."""
-        return await api.read(request, operations.GET_PROCESS, name=process, query=_SHOW)
+        return await api.read(request, GET_PROCESS, name=process, query=_SHOW)
 
     @routes.get(
         "/processes/{process}/versions/{version}",
@@ -71,9 +85,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def version(request: Request, process: ProcessText, version: ProcessText) -> Response:
         """Get the source files of a version. A prefix of the version's hash is sufficient."""
-        return await api.read(
-            request, operations.GET_VERSION, name=f"{process}/{version}", query=_SHOW
-        )
+        return await api.read(request, GET_VERSION, name=f"{process}/{version}", query=_SHOW)
 
     @routes.get(
         "/processes/{process}/diff",
@@ -95,7 +107,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def pause(request: Request, process: ProcessText) -> Response:
         """Pause a process. Accepted executions wait, and running executions continue."""
-        return await api.run_action(request, operations.PAUSE_PROCESS, process, model=PauseBody)
+        return await api.run_action(request, PAUSE_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/freeze",
@@ -107,7 +119,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
         The halted executions keep their position.
         """
-        return await api.run_action(request, operations.FREEZE_PROCESS, process, model=PauseBody)
+        return await api.run_action(request, FREEZE_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/stop",
@@ -119,7 +131,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
         The interrupted executions keep their position, or end as CANCELLED if `cancel` is true.
         """
-        return await api.run_action(request, operations.STOP_PROCESS, process, model=StopBody)
+        return await api.run_action(request, STOP_PROCESS, process, model=StopBody)
 
     @routes.post(
         "/processes/{process}/resume",
@@ -128,7 +140,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def resume(request: Request, process: ProcessText) -> Response:
         """Resume a paused process."""
-        return await api.run_action(request, operations.RESUME_PROCESS, process, model=PauseBody)
+        return await api.run_action(request, RESUME_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/log-level",
@@ -137,7 +149,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def log_level(request: Request, process: ProcessText) -> Response:
         """Change the log level of a process on the workers of all nodes, temporarily."""
-        return await api.run_action(request, operations.SET_LOG_LEVEL, process, model=LogLevelBody)
+        return await api.run_action(request, SET_LOG_LEVEL, process, model=LogLevelBody)
 
     @routes.post(
         "/processes/{process}/settle-key",
@@ -146,13 +158,13 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def settle_key(request: Request, process: ProcessText) -> Response:
         """Release a concurrency key that dead letters block, once they are dealt with."""
-        return await api.run_action(request, operations.SETTLE_KEY, process, model=SettleKeyBody)
+        return await api.run_action(request, SETTLE_KEY, process, model=SettleKeyBody)
 
 
 def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     async def activate(
         request: Request,
-        operation: operations.ActionOperation[Any],
+        operation: ActionOperation[Any],
         process: str,
         model: type[ActivationBody],
     ) -> Response:
@@ -169,7 +181,7 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def promote(request: Request, process: ProcessText) -> Response:
         """Promote the active version of a process from one environment to another."""
-        return await activate(request, operations.PROMOTE, process, PromoteBody)
+        return await activate(request, PROMOTE, process, PromoteBody)
 
     @routes.post(
         "/processes/{process}/rollback",
@@ -178,11 +190,11 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def rollback(request: Request, process: ProcessText) -> Response:
         """Roll a process back to an earlier version. Running executions stay on their version."""
-        return await activate(request, operations.ROLL_BACK, process, RollbackBody)
+        return await activate(request, ROLL_BACK, process, RollbackBody)
 
 
 def _add_deletion(routes: APIRouter, api: ApiContext) -> None:
-    def arguments(request: Request, allowed: tuple[Parameter, ...]) -> operations.ProcessArguments:
+    def arguments(request: Request, allowed: tuple[Parameter, ...]) -> ProcessArguments:
         query = query_parameters.validate(request, allowed, limits=api.limits)
         return {"environment": query.get("environment", ""), "reason": query.get("reason", "")}
 
@@ -193,7 +205,7 @@ def _add_deletion(routes: APIRouter, api: ApiContext) -> None:
     )
     async def delete_plan(request: Request, process: ProcessText) -> Response:
         """Preview the consequences of deleting a process."""
-        operation = operations.PLAN_DELETE_PROCESS
+        operation = PLAN_DELETE_PROCESS
         return await api.act(request, operation, process, arguments(request, _DELETE_PLAN))
 
     @routes.delete(
@@ -203,5 +215,5 @@ def _add_deletion(routes: APIRouter, api: ApiContext) -> None:
     )
     async def delete(request: Request, process: ProcessText) -> Response:
         """Undeploy a process. Its trigger stops, and accepted executions continue."""
-        operation = operations.DELETE_PROCESS
+        operation = DELETE_PROCESS
         return await api.act(request, operation, process, arguments(request, _DELETE))

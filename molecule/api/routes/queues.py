@@ -10,7 +10,7 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter
-from molecule.model import operations
+from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS, LIST_QUEUES
 
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 Name = Annotated[str, Path(min_length=1, max_length=1024)]
@@ -80,7 +80,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def queues(request: Request) -> Response:
         """List the non-empty queues, by environment and name."""
-        return await api.read(request, operations.LIST_QUEUES, query=_LIST)
+        return await api.read(request, LIST_QUEUES, query=_LIST)
 
     @routes.get(
         "/queues/{environment}/{queue:path}",
@@ -89,8 +89,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def items(request: Request, environment: Name, queue: Name) -> Response:
         """List the items in a queue, including those that an unfinished execution has taken."""
-        return await api.read(
-            request, operations.LIST_QUEUE_ITEMS, name=f"{environment}/{queue}", query=PAGE
-        )
+        return await api.read(request, LIST_QUEUE_ITEMS, name=f"{environment}/{queue}", query=PAGE)
 
     return routes

@@ -11,8 +11,8 @@ from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.schemas.execution_details import SignalKept
-from molecule.model import operations
 from molecule.model.errors import MoleculeError
+from molecule.model.operations.executions import SEND_SIGNAL, SignalArguments
 
 _KEY_HEADER: Final = "Idempotency-Key"
 _CORRELATION: Final = Parameter(
@@ -53,11 +53,11 @@ def router(api: ApiContext) -> APIRouter:
         query = query_parameters.validate(request, (_CORRELATION,), limits=limits)
         key = submissions.request_key(RawRequest.of(request), limits=limits)
         value = await bodies.read_value(request, limits=limits, limit="signal_body_bytes_max")
-        arguments = operations.SignalArguments(name=name, key=key, value=value)
+        arguments = SignalArguments(name=name, key=key, value=value)
         if "correlation" in query:
             arguments["correlation"] = query["correlation"]
         try:
-            return await api.act(request, operations.SEND_SIGNAL, execution, arguments)
+            return await api.act(request, SEND_SIGNAL, execution, arguments)
         except MoleculeError as error:
             error.facts = {**error.facts, "idempotency_key": key}
             raise

@@ -10,8 +10,15 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
-from molecule.model import operations
 from molecule.model.errors import InvalidInput
+from molecule.model.operations.tables_queues_triggers import (
+    DELETE_ROW,
+    GET_ROW,
+    LIST_ROWS,
+    LIST_TABLES,
+    PUT_ROW,
+    RowArguments,
+)
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -92,7 +99,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def tables(request: Request) -> Response:
         """List the non-empty key tables, by environment and name."""
-        return await api.read(request, operations.LIST_TABLES, query=_LIST)
+        return await api.read(request, LIST_TABLES, query=_LIST)
 
     @routes.get(
         "/tables/{environment}/{table}",
@@ -101,9 +108,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def rows(request: Request, environment: Name, table: Name) -> Response:
         """List the rows of a key table, ordered by key."""
-        return await api.read(
-            request, operations.LIST_ROWS, name=f"{environment}/{table}", query=PAGE
-        )
+        return await api.read(request, LIST_ROWS, name=f"{environment}/{table}", query=PAGE)
 
     @routes.get(
         "/tables/{environment}/{table}/{key:path}",
@@ -113,7 +118,7 @@ def router(api: ApiContext) -> APIRouter:
     async def row(request: Request, environment: Name, table: Name, key: Key) -> Response:
         """Get a row of a key table."""
         name = f"{environment}/{table}/{key}"
-        return await api.read(request, operations.GET_ROW, name=name, query=_SHOW)
+        return await api.read(request, GET_ROW, name=name, query=_SHOW)
 
     return routes
 
@@ -134,8 +139,8 @@ def _add_changes(routes: APIRouter, api: ApiContext) -> None:
             raise InvalidInput(
                 "equals: is required with `if: equals` and not allowed otherwise", field="equals"
             )
-        arguments = cast("operations.RowArguments", body.model_dump(by_alias=True))
-        return await api.act(request, operations.PUT_ROW, f"{environment}/{table}/{key}", arguments)
+        arguments = cast("RowArguments", body.model_dump(by_alias=True))
+        return await api.act(request, PUT_ROW, f"{environment}/{table}/{key}", arguments)
 
     @routes.delete(
         "/tables/{environment}/{table}/{key:path}", **response_docs(RowShape), openapi_extra={}
@@ -143,4 +148,4 @@ def _add_changes(routes: APIRouter, api: ApiContext) -> None:
     async def delete(request: Request, environment: Name, table: Name, key: Key) -> Response:
         """Delete a row and return its last contents."""
         name = f"{environment}/{table}/{key}"
-        return await api.run_action(request, operations.DELETE_ROW, name)
+        return await api.run_action(request, DELETE_ROW, name)

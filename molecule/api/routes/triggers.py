@@ -11,7 +11,18 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import LeverBody, RewindBody
-from molecule.model import operations
+from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.tables_queues_triggers import (
+    FIRE_TRIGGER,
+    GET_TRIGGER,
+    LIST_TRIGGERS,
+    PAUSE_QUEUE,
+    PAUSE_TRIGGER,
+    PURGE_QUEUE,
+    RESUME_QUEUE,
+    RESUME_TRIGGER,
+    REWIND_TRIGGER,
+)
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -79,7 +90,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def triggers(request: Request) -> Response:
         """List the triggers of deployed processes with their status."""
-        return await api.read(request, operations.LIST_TRIGGERS, query=_LIST)
+        return await api.read(request, LIST_TRIGGERS, query=_LIST)
 
     @routes.get(
         "/triggers/{environment}/{process}",
@@ -88,9 +99,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def trigger(request: Request, environment: Name, process: Name) -> Response:
         """Get a trigger, including its node, its status and who paused it."""
-        return await api.read(
-            request, operations.GET_TRIGGER, name=f"{environment}/{process}", query=_SHOW
-        )
+        return await api.read(request, GET_TRIGGER, name=f"{environment}/{process}", query=_SHOW)
 
     _add_overrides(routes, api)
     return routes
@@ -98,7 +107,7 @@ def router(api: ApiContext) -> APIRouter:
 
 def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
     def add(
-        operation: operations.ActionOperation[Any],
+        operation: ActionOperation[Any],
         noun: str,
         verb: str,
         doc: str,
@@ -111,7 +120,7 @@ def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
 
         endpoint.__doc__ = doc
         # Reserved queues, such as a process's inbox, have a slash in their names.
-        name = "{name:path}" if operation is operations.PURGE_QUEUE else "{name}"
+        name = "{name:path}" if operation is PURGE_QUEUE else "{name}"
         routes.post(
             f"/{noun}s/{{environment}}/{name}/{verb}",
             name=f"{verb}_{noun}",
@@ -120,28 +129,28 @@ def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
         )(endpoint)
 
     add(
-        operations.PAUSE_TRIGGER,
+        PAUSE_TRIGGER,
         "trigger",
         "pause",
         "Pause a trigger on all nodes until it is resumed, even across deployments.",
         TriggerShape,
     )
     add(
-        operations.RESUME_TRIGGER,
+        RESUME_TRIGGER,
         "trigger",
         "resume",
         "Resume a paused trigger. Whether it catches up on missed events depends on its type.",
         TriggerShape,
     )
     add(
-        operations.FIRE_TRIGGER,
+        FIRE_TRIGGER,
         "trigger",
         "fire",
         "Fire a schedule trigger once, immediately.",
         TriggerShape,
     )
     add(
-        operations.REWIND_TRIGGER,
+        REWIND_TRIGGER,
         "trigger",
         "rewind",
         "Rewind a trigger to an earlier offset.",
@@ -149,21 +158,21 @@ def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
         model=RewindBody,
     )
     add(
-        operations.PAUSE_QUEUE,
+        PAUSE_QUEUE,
         "queue",
         "pause",
         "Pause delivery from a queue. New items are still stored.",
         QueueSteered,
     )
     add(
-        operations.RESUME_QUEUE,
+        RESUME_QUEUE,
         "queue",
         "resume",
         "Resume delivery from a paused queue.",
         QueueSteered,
     )
     add(
-        operations.PURGE_QUEUE,
+        PURGE_QUEUE,
         "queue",
         "purge",
         "Permanently delete all items of a queue that no execution has taken.",

@@ -1,1 +1,1 @@
-"""The API operations and link messages of hubs and sites."""
+"""The link messages of hubs and sites."""

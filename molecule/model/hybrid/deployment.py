@@ -1,19 +1,12 @@
-"""The operations and link messages of central deployment."""
+"""The link messages of central deployment."""
 
-from typing import Annotated, Any, Final, Literal, TypedDict
+from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field
 
 from molecule.model.hybrid.methods import BinaryMessage, LinkMessage, LinkMethod
 from molecule.model.network.dependencies import Endpoint
 from molecule.model.network.probes import Stage
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import (
-    ActionOperation,
-    CredentialArguments,
-    NoArguments,
-    ReadOperation,
-)
 
 PROBLEM_LENGTH_MAX: Final = 2000
 WARNINGS_MAX: Final = 20
@@ -21,61 +14,6 @@ ENDPOINTS_MAX: Final = 256
 FAILURES_MAX: Final = 999
 """The highest threshold of failed executions. A site stops counting above it."""
 
-
-class AttachArguments(TypedDict, total=False):
-    """The sites of an environment, and the stages of its rollouts."""
-
-    sites: list[str]
-    labels: dict[str, str]
-    stages: list[str]
-    soak_ms: int
-    failures_max: int
-
-
-ATTACH_ENVIRONMENT = ActionOperation(
-    "attach_environment",
-    AttachArguments,
-    permission="site.attach",
-    scope=Scope.ENVIRONMENT,
-    idempotent=True,
-    needs_worker=True,
-    redact=False,
-)
-DETACH_ENVIRONMENT = ActionOperation(
-    "detach_environment",
-    NoArguments,
-    permission="site.attach",
-    scope=Scope.ENVIRONMENT,
-    idempotent=False,
-    redact=False,
-)
-GET_ROLLOUT = ReadOperation(
-    "rollout", permission="site.read", scope=Scope.ENVIRONMENT, redact=False
-)
-RESUME_ROLLOUT = ActionOperation(
-    "resume_rollout",
-    NoArguments,
-    permission="site.attach",
-    scope=Scope.ENVIRONMENT,
-    idempotent=False,
-    redact=False,
-)
-SET_SITE_CREDENTIAL = ActionOperation(
-    "set_site_credential",
-    CredentialArguments,
-    permission="credential.set",
-    scope=Scope.ENVIRONMENT,
-    idempotent=False,
-    redact=False,
-)
-DELETE_SITE_CREDENTIAL = ActionOperation(
-    "delete_site_credential",
-    NoArguments,
-    permission="credential.delete",
-    scope=Scope.ENVIRONMENT,
-    idempotent=False,
-    redact=False,
-)
 
 _Text = Annotated[str, Field(max_length=256)]
 _Environment = Annotated[str, Field(pattern=r"^[^/\x00-\x1f]{1,128}$")]

@@ -1,4 +1,4 @@
-"""The link messages and API operations for events between clusters."""
+"""The link messages for events between clusters."""
 
 from typing import Annotated, Final
 
@@ -6,8 +6,6 @@ from pydantic import Field
 
 from molecule.model.hybrid.methods import LinkMessage, LinkMethod
 from molecule.model.naming.site_addresses import NAME_PATTERN
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ReadOperation
 
 BATCH_EVENTS_MAX: Final = 1_000
 """The largest batch that a receiver accepts."""
@@ -59,7 +57,3 @@ class OutboxErrors(LinkMessage):
 
 DELIVER_EVENTS: Final = LinkMethod("events.deliver", EventBatch, EventReceipt)
 GET_OUTBOX_ERRORS: Final = LinkMethod("events.errors", LinkMessage, OutboxErrors)
-
-LIST_OUTBOXES = ReadOperation(
-    "site_outbox", permission="queue.list", scope=Scope.FILTERED, redact=False
-)

@@ -9,9 +9,11 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.model import operations
 from molecule.model.alerting.notification_routes import routes_from_settings
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.deployments import APPLY
+from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.node.access import version_checks
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -19,9 +21,9 @@ from molecule.wire.v1 import worker_pb2 as w
 def may_change_everything(actor: Actor, environment: str) -> bool:
     """Return whether `actor` may apply any files, so that the changes need no inspection."""
     needed = (
-        operations.APPLY.permission,
-        operations.DELETE_PROCESS.permission,
-        operations.USE_CONNECTION,
+        APPLY.permission,
+        DELETE_PROCESS.permission,
+        USE_CONNECTION,
     )
     return all(policy.allows(actor, permission, Resource(environment)) for permission in needed)
 
@@ -69,10 +71,10 @@ class ApplyChanges:
 
     def require_apply(self, actor: Actor, pruned: Sequence[Deployment]) -> None:
         """Raise `Denied` unless `actor` may make these changes and delete `pruned`."""
-        self.require_processes(actor, operations.APPLY.permission)
+        self.require_processes(actor, APPLY.permission)
         for deployment in pruned:
             target = Resource(self._environment, deployment.process)
-            policy.require(actor, operations.DELETE_PROCESS.permission, target)
+            policy.require(actor, DELETE_PROCESS.permission, target)
         used = {gate.connection for built in self._versions for gate in built.options.gates}
         changed_routes, changed_files = self._changed("routes"), self._changed("route_files")
         used |= {

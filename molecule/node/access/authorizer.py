@@ -12,23 +12,31 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import CLUSTER, Resource
 from molecule.access.policy import Actor, ActorKind
-from molecule.model import operations
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.naming import approval_ids
-from molecule.model.operation_scopes import Scope
+from molecule.model.operations.base import PUBLIC, SIGNED_IN, SUBMIT, Operation
+from molecule.model.operations.dead_letters import DISCARD_DEAD_LETTER, REDRIVE_DEAD_LETTER
+from molecule.model.operations.deployments import GET_VERSION
+from molecule.model.operations.executions import (
+    CANCEL_EXECUTION,
+    FAIL_EXECUTION,
+    RELEASE_EXECUTION,
+    RESOLVE_EXECUTION,
+)
+from molecule.model.operations.scopes import Scope
 from molecule.node.access import version_checks
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.resource_locator import ResourceLocator, labelled_resource
 from molecule.wire.v1 import door_pb2 as d
 
 BULK_PERMISSIONS: Final = {
-    "cancel": operations.CANCEL_EXECUTION.permission,
-    "retry": operations.SUBMIT,
-    "resolve": operations.RESOLVE_EXECUTION.permission,
-    "release": operations.RELEASE_EXECUTION.permission,
-    "fail": operations.FAIL_EXECUTION.permission,
-    "redrive": operations.REDRIVE_DEAD_LETTER.permission,
-    "discard": operations.DISCARD_DEAD_LETTER.permission,
+    "cancel": CANCEL_EXECUTION.permission,
+    "retry": SUBMIT,
+    "resolve": RESOLVE_EXECUTION.permission,
+    "release": RELEASE_EXECUTION.permission,
+    "fail": FAIL_EXECUTION.permission,
+    "redrive": REDRIVE_DEAD_LETTER.permission,
+    "discard": DISCARD_DEAD_LETTER.permission,
 }
 """The permission that a bulk action needs for each of its items."""
 
@@ -55,23 +63,23 @@ class Authorizer:
     async def authorize(self, actor: Actor, call: ApiCall) -> None:
         """Raise `Denied` unless `actor` may make the call, or `NotFound` for an unknown target."""
         permission = call.operation.permission
-        if permission == operations.PUBLIC:
+        if permission == PUBLIC:
             return
-        if permission == operations.SIGNED_IN:
+        if permission == SIGNED_IN:
             policy.require_signed_in(actor)
             return
         if not policy.allows(actor, permission):
             await self._retry_if_unknown(lambda: self._check_scope(actor, call))
         if call.operation.scope is Scope.PROMOTION:
             source = Resource(str(call.arguments.get("from_environment") or ""), call.name)
-            policy.require(actor, operations.GET_VERSION.permission, source)
+            policy.require(actor, GET_VERSION.permission, source)
 
     async def authorize_executions(
         self, actor: Actor, permission: str, executions: Iterable[str]
     ) -> None:
         """Raise `Denied` unless `actor` is signed in and has the permission for each execution."""
         policy.require_signed_in(actor)
-        operation = operations.Operation("", permission=permission, scope=Scope.EXECUTION)
+        operation = Operation("", permission=permission, scope=Scope.EXECUTION)
         for execution in executions:
             await self.authorize(actor, ApiCall(operation, execution, {}, d.Credentials()))
 
@@ -83,15 +91,13 @@ class Authorizer:
         """
         if actor.kind is ActorKind.TRIGGER:
             return  # The listener's own authentication has admitted the caller.
-        if not policy.allows(actor, operations.SUBMIT):
-            policy.require_somewhere(actor, operations.SUBMIT)
+        if not policy.allows(actor, SUBMIT):
+            policy.require_somewhere(actor, SUBMIT)
             if not request.environment:
-                request.environment = self._only_environment(
-                    actor, operations.SUBMIT, request.process
-                )
-            policy.require(actor, operations.SUBMIT, Resource(request.environment, request.process))
+                request.environment = self._only_environment(actor, SUBMIT, request.process)
+            policy.require(actor, SUBMIT, Resource(request.environment, request.process))
         if request.version:
-            state = self._require_locator(actor, operations.SUBMIT).state()
+            state = self._require_locator(actor, SUBMIT).state()
             target = Resource(request.environment, request.process)
             version_checks.require_version_choice(actor, state, target, request.version)
 

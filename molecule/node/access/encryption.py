@@ -8,9 +8,9 @@ from typing import Final
 import structlog
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import encryption
 from molecule.model.errors import MoleculeError, NotFound
-from molecule.model.operations import NoArguments
+from molecule.model.operations import encryption
+from molecule.model.operations.base import NoArguments
 from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.access.voter_keys import VoterKeys

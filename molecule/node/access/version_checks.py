@@ -7,8 +7,9 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.process import guard_steps
-from molecule.model import operations
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.deployments import APPLY
 
 
 def require_connections(actor: Actor, environment: str, connections: Iterable[str]) -> None:
@@ -16,9 +17,9 @@ def require_connections(actor: Actor, environment: str, connections: Iterable[st
     for connection in sorted(connections):
         if connection.startswith(guard_steps.PREFIX):
             continue  # A `guard` step has a gate like a connection, but no address or credential.
-        if not policy.allows(actor, operations.USE_CONNECTION, Resource(environment, connection)):
+        if not policy.allows(actor, USE_CONNECTION, Resource(environment, connection)):
             where = f"for connection {connection} in environment {environment}"
-            raise policy.denial(actor, operations.USE_CONNECTION, where)
+            raise policy.denial(actor, USE_CONNECTION, where)
 
 
 def require_version_connections(actor: Actor, environment: str, version: Version) -> None:
@@ -41,8 +42,6 @@ def require_version_choice(
         former = (item.version for item in deployment.former)
         if version_id in (deployment.version, deployment.replaced, *former):
             continue
-        policy.require(
-            actor, operations.APPLY.permission, Resource(deployment.environment, process)
-        )
+        policy.require(actor, APPLY.permission, Resource(deployment.environment, process))
         if version is not None:
             require_version_connections(actor, deployment.environment, version)

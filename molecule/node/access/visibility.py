@@ -9,7 +9,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
+from molecule.model.operations.base import PUBLIC, SIGNED_IN
 from molecule.node.access.resource_locator import labelled_resource
 
 _ViewT = TypeVar("_ViewT", bound=Mapping[str, Any])
@@ -22,8 +22,8 @@ _LIMIT: Final[ContextVar[tuple[Actor, str] | None]] = ContextVar("visibility", d
 def limited_to(actor: Actor, permission: str) -> Iterator[None]:
     """Make only those resources visible for which `actor` has the permission."""
     is_unlimited = policy.allows(actor, permission) or permission in (
-        operations.PUBLIC,
-        operations.SIGNED_IN,
+        PUBLIC,
+        SIGNED_IN,
     )
     token = _LIMIT.set(None if is_unlimited else (actor, permission))
     try:

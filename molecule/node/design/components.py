@@ -5,8 +5,8 @@ from typing import Any
 
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import design
 from molecule.model.design_tasks import Task
+from molecule.model.operations import design
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import View, handles_read
 

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from molecule.access import policy
 from molecule.access.policy import Actor
-from molecule.model.access_operations import design
 from molecule.model.errors import Conflict, NotFound
+from molecule.model.operations import design
 from molecule.node.access import visibility
 from molecule.node.access.draft_records import Draft
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS

@@ -1,8 +1,8 @@
 """Handle the requests that a worker answers from the request's own files and data."""
 
 from molecule.access import policy
-from molecule.model.access_operations import design
 from molecule.model.design_tasks import Task
+from molecule.model.operations import design
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.queries.deployed_files import DeployedFiles

@@ -7,10 +7,10 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import design
 from molecule.model.design_tasks import Task
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound, WrongState
+from molecule.model.operations import design
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.request_guard import current_caller

@@ -8,12 +8,12 @@ from collections.abc import Callable, Mapping
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.model import operations
-from molecule.model.access_operations import mcp
 from molecule.model.design_tasks import Task
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations import mcp
+from molecule.model.operations.base import SUBMIT
 from molecule.node.access.request_guard import current_caller
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
@@ -38,7 +38,7 @@ class ToolHandlers:
             for (environment, process), deployment in sorted(state.deployments.items())
             if not deployment.is_deleted
             and state.runs_here(environment)
-            and policy.allows(actor, operations.SUBMIT, Resource(environment, process))
+            and policy.allows(actor, SUBMIT, Resource(environment, process))
         ]
         tools = [
             {"environment": environment, "process": version.process, **tool}

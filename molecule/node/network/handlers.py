@@ -5,9 +5,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import network
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.network.report import HubHop
+from molecule.model.operations import network
 from molecule.node.access import visibility
 from molecule.node.network import report_builder
 from molecule.node.network.inventory import Inventory, InventoryReader

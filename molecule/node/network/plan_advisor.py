@@ -10,11 +10,11 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.errors import MoleculeError
 from molecule.model.network import placement_advice
 from molecule.model.network.dependencies import Endpoint
 from molecule.model.network.placement_advice import Location, Placement, PlacementAdvice
+from molecule.model.operations.connections import TEST_CONNECTION
 from molecule.model.settings.network_settings import NetworkSettings
 from molecule.node.network.inventory import InventoryReader, working_nodes
 from molecule.node.network.messages import Results
@@ -53,7 +53,7 @@ class PlanAdvisor:
             ]
             endpoints = list(dict.fromkeys(each for _, used in needs for each in used))
             # The permission to plan is not enough to make the nodes connect to any host.
-            permission = operations.TEST_CONNECTION.permission
+            permission = TEST_CONNECTION.permission
             may_probe = policy.allows(actor, permission, Resource(environment, ""))
             results = await self.results(endpoints, may_probe=may_probe)
         except MoleculeError as error:

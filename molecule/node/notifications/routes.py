@@ -9,9 +9,9 @@ from dataclasses import asdict
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
 from molecule.model.errors import NotFound
+from molecule.model.operations.alerts import GET_NOTIFICATION_ROUTE, LIST_NOTIFICATION_ROUTES
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 
@@ -55,14 +55,14 @@ class NotificationRoutes:
             all_routes += routes
         return all_routes
 
-    @handles_read(operations.LIST_NOTIFICATION_ROUTES)
+    @handles_read(LIST_NOTIFICATION_ROUTES)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all routes for the API in a single page, since there are few."""
         wanted = query.get("environment", "")
         routes = [route for route in await self.all() if wanted in ("", route.environment)]
         return {"items": visibility.filter_views(map(self._view, routes)), "next": None}
 
-    @handles_read(operations.GET_NOTIFICATION_ROUTE)
+    @handles_read(GET_NOTIFICATION_ROUTE)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:
         """Return the route named `ENVIRONMENT/ROUTE`."""
         return self._view(await self.by_key(name))

@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import alert_views
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.alerts import GET_ALERT, LIST_ALERTS
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 
@@ -16,7 +16,7 @@ class AlertQueries:
     def __init__(self, state: Callable[[], ClusterState]) -> None:
         self._state = state
 
-    @handles_read(operations.LIST_ALERTS)
+    @handles_read(LIST_ALERTS)
     async def alerts(self, _name: str, query: Mapping[str, str]) -> View:
         """Return the firing alerts and the silences. With `all`, include resolved alerts."""
         state = self._state()
@@ -26,7 +26,7 @@ class AlertQueries:
             "next": None,
         }
 
-    @handles_read(operations.GET_ALERT)
+    @handles_read(GET_ALERT)
     async def alert(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one alert by id, or by name if only one alert with that name is firing."""
         state = self._state()

@@ -15,12 +15,12 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.checkpoints.approval_codec import OpenApproval
-from molecule.model import operations
 from molecule.model.encoding import lossless_json, quoted_secrets
 from molecule.model.encoding.secret_matcher import SecretMatcher
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.model.operations.executions import GET_APPROVAL, LIST_APPROVALS
 from molecule.node.access import visibility
 from molecule.node.access.approvers import SubmitterLookup
 from molecule.node.documents.payload_store import PayloadStore
@@ -58,7 +58,7 @@ class ApprovalQueries:
         self._page_size_max = page_size_max
         self.submitters = SubmitterLookup(state, store)
 
-    @handles_read(operations.LIST_APPROVALS)
+    @handles_read(LIST_APPROVALS)
     async def approvals(self, _name: str, query: Mapping[str, str]) -> View:
         """Return a page of pending approvals, in the order their executions were accepted."""
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
@@ -80,7 +80,7 @@ class ApprovalQueries:
         serial, name = matches[limit - 1][0] if len(matches) > limit else (0, "")
         return {"items": items, "next": f"{serial}.{name}" if name else None}
 
-    @handles_read(operations.GET_APPROVAL)
+    @handles_read(GET_APPROVAL)
     async def approval(self, name: str, _query: Mapping[str, str]) -> View:
         """Return a pending approval, or its decision if it has been decided."""
         execution, correlation = approval_ids.split_approval_id(name)

@@ -11,7 +11,8 @@ from molecule.access import policy
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.access import AccessRecords
-from molecule.model import operations
+from molecule.model.operations.base import SIGNED_IN
+from molecule.model.operations.cluster import LIST_TOPICS
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
@@ -37,7 +38,7 @@ _TOPICS: Final = {
     "alerts": _Topic("alert.list", "alerts silences notices"),
     "changes": _Topic("change.list", "happenings"),
     "audit": _Topic("audit.list", "audit_chain"),
-    "access": _Topic(operations.SIGNED_IN, ""),
+    "access": _Topic(SIGNED_IN, ""),
     "sites": _Topic("site.list", ""),
 }
 _RECORD_TOPICS: Final = (
@@ -106,11 +107,11 @@ class ChangeFeed:
 class TopicQueries:
     """Tells a caller which topics it may follow."""
 
-    @handles_read(operations.LIST_TOPICS)
+    @handles_read(LIST_TOPICS)
     async def _topics(self, _name: str, _query: Mapping[str, str]) -> View:
         return {"items": [name for name, topic in _TOPICS.items() if _may_follow(topic)]}
 
 
 def _may_follow(topic: _Topic) -> bool:
-    is_for_everyone = topic.permission == operations.SIGNED_IN
+    is_for_everyone = topic.permission == SIGNED_IN
     return is_for_everyone or policy.allows_somewhere(current_caller(), topic.permission)

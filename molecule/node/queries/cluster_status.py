@@ -10,9 +10,10 @@ from molecule.cluster.views import (
     override_views,
 )
 from molecule.config import NodeConfig
-from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.cluster import GET_CLUSTER
+from molecule.model.operations.nodes import GET_NODE, LIST_NODES
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
@@ -34,7 +35,7 @@ class ClusterQueries:
         self._config, self._state = config, state
         self._leader, self._members = leader, members
 
-    @handles_read(operations.GET_CLUSTER)
+    @handles_read(GET_CLUSTER)
     async def _cluster(self, _name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
         members = self._members()
@@ -62,7 +63,7 @@ class ClusterQueries:
             "groups": visibility.filter_views(map(core_views.group_view, state.groups.values())),
         }
 
-    @handles_read(operations.LIST_NODES)
+    @handles_read(LIST_NODES)
     async def _nodes(self, _name: str, _query: Mapping[str, str]) -> View:
         return {"items": self._all_nodes(), "next": None}
 
@@ -94,7 +95,7 @@ class ClusterQueries:
             "triggers": sum(f"{item.environment}/{item.process}" in visible for item in triggers),
         }
 
-    @handles_read(operations.GET_NODE)
+    @handles_read(GET_NODE)
     async def _node(self, name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
         node = state.nodes.get(NodeId(name))

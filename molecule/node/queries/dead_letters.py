@@ -13,11 +13,15 @@ from typing import Any, Final
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.dead_letter import DeadLetterRecord
-from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming.ids import LetterId
+from molecule.model.operations.dead_letters import (
+    GET_DEAD_LETTER,
+    LIST_DEAD_LETTERS,
+    LIST_REJECTED_ROWS,
+)
 from molecule.node.access import visibility
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
@@ -53,7 +57,7 @@ class DeadLetterQueries:
         self._execution = execution
         self._page_size_max = page_size_max
 
-    @handles_read(operations.LIST_DEAD_LETTERS)
+    @handles_read(LIST_DEAD_LETTERS)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
         """Return a page of dead letter summaries, newest first."""
         limit = execution_search.page_size(
@@ -81,7 +85,7 @@ class DeadLetterQueries:
             if not cursor or len(items) == limit or rows_left <= 0:
                 return {"items": items, "next": cursor or None}
 
-    @handles_read(operations.LIST_REJECTED_ROWS)
+    @handles_read(LIST_REJECTED_ROWS)
     async def rejected_rows(self, name: str, query: Mapping[str, str]) -> View:
         """Return a page of an execution's dead letters with their documents, newest first."""
         execution, cursor = await self._execution(name, {}), query.get("cursor", "")
@@ -111,7 +115,7 @@ class DeadLetterQueries:
             raise NotFound(f"there is no dead letter {name}")
         return row
 
-    @handles_read(operations.GET_DEAD_LETTER)
+    @handles_read(GET_DEAD_LETTER)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:
         """Return a dead letter with its documents, and any edited ones it was redriven with."""
         row = await self.row(name)

@@ -18,7 +18,8 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.imported import packaging
-from molecule.model import operations
+from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.deployments import GET_VERSION
 from molecule.node.queries.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -63,7 +64,7 @@ class DeployedFiles:
             key=lambda each: (each.process in edited, each.activated_at_ms),
         ):
             target = Resource(environment, deployment.process)
-            may_read = policy.allows(actor, operations.GET_VERSION.permission, target)
+            may_read = policy.allows(actor, GET_VERSION.permission, target)
             for file in await self._files(state.versions[deployment.process, deployment.version]):
                 if may_read or _may_use(actor, environment, file):
                     available[file.key] = file
@@ -97,7 +98,7 @@ def _merge(copies: tuple[bytes, ...]) -> bytes:
 
 def _may_use(actor: Actor, environment: str, file: _File) -> bool:
     return file.folder == "connections" and policy.allows(
-        actor, operations.USE_CONNECTION, Resource(environment, file.name)
+        actor, USE_CONNECTION, Resource(environment, file.name)
     )
 
 

@@ -4,8 +4,9 @@ from collections.abc import Callable, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import connection_views, core_views, credential_views
-from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.model.operations.connections import GET_CONNECTION, LIST_CONNECTIONS, LIST_CREDENTIALS
+from molecule.model.operations.processes import GET_PROCESS, LIST_PROCESSES
 from molecule.node.access import visibility
 from molecule.node.leader import trigger_health
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -27,7 +28,7 @@ class DeploymentQueries:
         self._triggers = triggers
         self._confirmed_leader = confirmed_leader
 
-    @handles_read(operations.LIST_PROCESSES)
+    @handles_read(LIST_PROCESSES)
     async def processes(self, _name: str, query: Mapping[str, str]) -> View:
         """Return the deployments, optionally only those of one environment."""
         wanted = query.get("environment", "")
@@ -38,7 +39,7 @@ class DeploymentQueries:
         ]
         return {"items": await self._with_triggers(items), "next": None}
 
-    @handles_read(operations.GET_PROCESS)
+    @handles_read(GET_PROCESS)
     async def _process(self, name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
         versions = [
@@ -66,14 +67,14 @@ class DeploymentQueries:
         with_holds = trigger_health.with_restore_holds(state, sourced)
         return await self._triggers.add_to(with_holds, self._confirmed_leader())
 
-    @handles_read(operations.LIST_CONNECTIONS)
+    @handles_read(LIST_CONNECTIONS)
     async def _connections(self, _name: str, query: Mapping[str, str]) -> View:
         wanted = query.get("environment", "")
         connections = visibility.filter_views(connection_views.list_connections(self._state()))
         items = [view for view in connections if wanted in ("", view["environment"])]
         return {"items": items, "next": None}
 
-    @handles_read(operations.GET_CONNECTION)
+    @handles_read(GET_CONNECTION)
     async def _connection(self, name: str, _query: Mapping[str, str]) -> View:
         environment, _, connection = name.partition("/")
         state = self._state()
@@ -82,7 +83,7 @@ class DeploymentQueries:
             raise NotFound(f"no process deployed in {environment} uses the connection {connection}")
         return connection_views.connection_view(state, connection_state)
 
-    @handles_read(operations.LIST_CREDENTIALS)
+    @handles_read(LIST_CREDENTIALS)
     async def _credentials(self, _name: str, query: Mapping[str, str]) -> View:
         credentials = credential_views.list_credentials(self._state(), query.get("environment", ""))
         return {"items": visibility.filter_views(credentials), "next": None}

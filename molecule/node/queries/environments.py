@@ -8,8 +8,8 @@ from molecule.access.grants import Resource
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.quota import Quota
-from molecule.model.access_operations import environments
 from molecule.model.errors import NotFound
+from molecule.model.operations import environments
 from molecule.node.access import promotion_rules
 from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.cluster_clock import wall_ms

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Mapping
 
-from molecule.model import operations
+from molecule.model.operations.nodes import GET_CHECKUP, LIST_CERTIFICATES
 from molecule.node.operation_handlers import View, handles_read
 
 
@@ -15,10 +15,10 @@ class LocalNodeQueries:
         self._certificates = certificates
         self._diagnostics = diagnostics
 
-    @handles_read(operations.LIST_CERTIFICATES)
+    @handles_read(LIST_CERTIFICATES)
     async def _list_certificates(self, _name: str, _query: Mapping[str, str]) -> View:
         return self._certificates()
 
-    @handles_read(operations.GET_CHECKUP)
+    @handles_read(GET_CHECKUP)
     async def _checkup(self, _name: str, _query: Mapping[str, str]) -> View:
         return await self._diagnostics()

@@ -5,8 +5,8 @@ from collections.abc import Callable, Mapping
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.views import queue_views
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS, LIST_QUEUES
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
@@ -19,13 +19,13 @@ class QueueQueries:
         self._state = state
         self._page_size_max = page_size_max
 
-    @handles_read(operations.LIST_QUEUES)
+    @handles_read(LIST_QUEUES)
     async def queues(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all queues that are not empty."""
         items = queue_views.list_queues(self._state(), query.get("environment", ""))
         return {"items": visibility.filter_views(items), "next": None}
 
-    @handles_read(operations.LIST_QUEUE_ITEMS)
+    @handles_read(LIST_QUEUE_ITEMS)
     async def items(self, name: str, query: Mapping[str, str]) -> View:
         """Return a page of items, oldest first. The cursor is the previous page's last item."""
         environment, _, queue = name.partition("/")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
-from molecule.model.operations import SIGNED_IN, Operation, ReadOperation
+from molecule.model.operations.base import SIGNED_IN, Operation, ReadOperation
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore

@@ -10,10 +10,10 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION
 from molecule.model.settings import site_overrides
 from molecule.node.access import visibility
 from molecule.node.documents.package_cache import ReadPackage
@@ -75,7 +75,7 @@ class SourceQueries:
         description: JsonObject = orjson.loads(reply.description)
         return description
 
-    @handles_read(operations.GET_VERSION)
+    @handles_read(GET_VERSION)
     async def version(self, name: str, _query: Mapping[str, str]) -> JsonObject:
         """Return the files, effects and deployments of the version named `PROCESS/VERSION`."""
         process, _, text = name.partition("/")
@@ -98,7 +98,7 @@ class SourceQueries:
             "files": description["files"],
         }
 
-    @handles_read(operations.EXPORT_FILES)
+    @handles_read(EXPORT_FILES)
     async def environment(self, name: str, _query: Mapping[str, str]) -> JsonObject:
         """Export the files of everything that is active in an environment.
 

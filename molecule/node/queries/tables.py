@@ -5,8 +5,8 @@ from collections.abc import Callable, Mapping
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.key_table import KeyTable, TableName
 from molecule.cluster.views import key_table_views
-from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.model.operations.tables_queues_triggers import GET_ROW, LIST_ROWS, LIST_TABLES
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
@@ -22,13 +22,13 @@ class TableQueries:
         self._state = state
         self._page_size_max = page_size_max
 
-    @handles_read(operations.LIST_TABLES)
+    @handles_read(LIST_TABLES)
     async def tables(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all tables that have rows."""
         items = key_table_views.list_tables(self._state(), query.get("environment", ""))
         return {"items": visibility.filter_views(items), "next": None}
 
-    @handles_read(operations.LIST_ROWS)
+    @handles_read(LIST_ROWS)
     async def rows(self, name: str, query: Mapping[str, str]) -> View:
         """Return a page of rows. The cursor is the last key of the previous page."""
         key_table = self._table(*name.split("/", 1))
@@ -38,7 +38,7 @@ class TableQueries:
         )
         return {"items": items, "next": after}
 
-    @handles_read(operations.GET_ROW)
+    @handles_read(GET_ROW)
     async def row(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one row."""
         environment, table, key = name.split("/", 2)

@@ -6,8 +6,14 @@ from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.cluster.views import override_views
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.cluster import LIST_CHANGES
+from molecule.model.operations.dead_letters import (
+    GET_BULK_ACTION,
+    LIST_BULK_ACTIONS,
+    LIST_BULK_ITEMS,
+)
+from molecule.model.operations.tables_queues_triggers import GET_TRIGGER, LIST_TRIGGERS
 from molecule.node.access import change_visibility, visibility
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.operation_handlers import View, handles_read
@@ -35,7 +41,7 @@ class OperatorControlQueries:
         self._processes = processes
         self._page_size_max = page_size_max
 
-    @handles_read(operations.LIST_TRIGGERS)
+    @handles_read(LIST_TRIGGERS)
     async def _triggers(self, _name: str, query: Mapping[str, str]) -> View:
         page = await self._processes("", query)
         triggers = [
@@ -45,7 +51,7 @@ class OperatorControlQueries:
         ]
         return {"items": triggers, "next": None}
 
-    @handles_read(operations.GET_TRIGGER)
+    @handles_read(GET_TRIGGER)
     async def _trigger(self, name: str, _query: Mapping[str, str]) -> View:
         environment, _, process = name.partition("/")
         for trigger in (await self._triggers("", {"environment": environment}))["items"]:
@@ -53,7 +59,7 @@ class OperatorControlQueries:
                 return dict(trigger)
         raise NotFound(f"no process {process} with a trigger is deployed in {environment}")
 
-    @handles_read(operations.LIST_BULK_ACTIONS)
+    @handles_read(LIST_BULK_ACTIONS)
     async def _bulks(self, _name: str, _query: Mapping[str, str]) -> View:
         bulks = list(reversed(self._state().controls.bulks.values()))
         items = [override_views.bulk_view(bulk) for bulk in bulks if await self._is_visible(bulk)]
@@ -65,14 +71,14 @@ class OperatorControlQueries:
             for item in await self._locator.bulk_items(bulk)
         )
 
-    @handles_read(operations.GET_BULK_ACTION)
+    @handles_read(GET_BULK_ACTION)
     async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
         bulk = self._state().controls.bulks.get(name)
         if bulk is None:
             raise NotFound(f"bulk action {name} does not exist or is no longer retained")
         return override_views.bulk_view(bulk)
 
-    @handles_read(operations.LIST_BULK_ITEMS)
+    @handles_read(LIST_BULK_ITEMS)
     async def _items(self, name: str, query: Mapping[str, str]) -> View:
         await self._bulk(name, {})
         bulk = self._state().controls.bulks[name]
@@ -83,7 +89,7 @@ class OperatorControlQueries:
         page, following = override_views.list_bulk_items(bulk, after=after, limit=limit)
         return {"items": page, "next": following}
 
-    @handles_read(operations.LIST_CHANGES)
+    @handles_read(LIST_CHANGES)
     async def _changes(self, _name: str, query: Mapping[str, str]) -> View:
         state = self._state()
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)

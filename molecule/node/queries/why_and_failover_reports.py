@@ -13,9 +13,10 @@ from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import core_views, volatile_execution_views
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import delayed_requests
 from molecule.model.errors import NotFound, Unavailable
+from molecule.model.operations.cluster import GET_POSTMORTEM, LIST_POSTMORTEMS
+from molecule.model.operations.executions import EXPLAIN_EXECUTION
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
 from molecule.node.access.resource_locator import ResourceLocator
@@ -57,7 +58,7 @@ class ExplanationQueries:
         self._locator = locator
         self._limits = limits
 
-    @handles_read(operations.EXPLAIN_EXECUTION)
+    @handles_read(EXPLAIN_EXECUTION)
     async def why(self, name: str, _query: Mapping[str, str]) -> View:
         """Return the full explanation of an execution's state."""
         view = await self._execution(name, {})
@@ -83,13 +84,13 @@ class ExplanationQueries:
             slow_start=self.slow_start,
         )
 
-    @handles_read(operations.LIST_POSTMORTEMS)
+    @handles_read(LIST_POSTMORTEMS)
     async def postmortems(self, _name: str, _query: Mapping[str, str]) -> View:
         """Return the failover reports, newest first."""
         reports = core_views.list_failover_reports(self._state())
         return {"items": [await self._visible_part(report) for report in reports], "next": None}
 
-    @handles_read(operations.GET_POSTMORTEM)
+    @handles_read(GET_POSTMORTEM)
     async def postmortem(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one failover report: how the node loss was detected and what it affected."""
         loss = self._state().losses.get(name)

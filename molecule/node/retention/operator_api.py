@@ -5,9 +5,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from molecule.access.policy import Actor
 from molecule.cluster.rules.data import retention
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.cluster import GET_RETENTION, PURGE_HISTORY, PurgeArguments
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
@@ -55,7 +55,7 @@ class RetentionApi:
             disks.setdefault(self._disk_monitor.node, self._disk_monitor.disk)
         return disks
 
-    @handles_read(operations.GET_RETENTION)
+    @handles_read(GET_RETENTION)
     async def _handle_status(self, _name: str, _query: Mapping[str, str]) -> View:
         return await self.status()
 
@@ -90,11 +90,11 @@ class RetentionApi:
             "disks": [_disk_view(name, disk) for name, disk in sorted(self.disks().items())],
         }
 
-    @handles_action(operations.PURGE_HISTORY)
-    async def _handle_purge(self, call: ActionCall[operations.PurgeArguments]) -> View:
+    @handles_action(PURGE_HISTORY)
+    async def _handle_purge(self, call: ActionCall[PurgeArguments]) -> View:
         return await self.purge(call.actor, call.arguments)
 
-    async def purge(self, actor: Actor, fields: operations.PurgeArguments) -> View:
+    async def purge(self, actor: Actor, fields: PurgeArguments) -> View:
         """Purge executions older than the requested age, or only count them if `plan` is set."""
         names = _parse_classes(fields.get("classes", ()))
         older_ms = fields.get("older_than_ms")

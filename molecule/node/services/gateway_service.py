@@ -13,7 +13,6 @@ import orjson
 from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     InMaintenance,
@@ -25,6 +24,14 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.base import SIGNED_IN, SUBMIT, Operation
+from molecule.model.operations.gateway import (
+    AUTHENTICATE_LISTENER_REQUEST,
+    GET_CHANGE_FEED,
+    GET_HEALTH,
+    GET_METRICS,
+    LIST_LISTENERS,
+)
 from molecule.model.runtime import overload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.api_call import ApiCall
@@ -144,7 +151,7 @@ class GatewayService:
         deadline_s = loop.time() + left_s
         if request.retry_of:
             actor = await self._guard.check_executions(
-                request.credentials, operations.SUBMIT, [request.retry_of]
+                request.credentials, SUBMIT, [request.retry_of]
             )
             # The original execution may have just finished on another node.
             await self._barrier.catch_up()
@@ -314,21 +321,21 @@ class GatewayService:
         if request.credentials.site and self._relay is not None:
             return await self._relay.read(request)
         match request.resource:
-            case operations.GET_HEALTH.name:
+            case GET_HEALTH.name:
                 return d.ReadReply(json=orjson.dumps(self._health()))
-            case operations.GET_METRICS.name:
+            case GET_METRICS.name:
                 if request.query.get("authorize"):
-                    call = ApiCall(operations.GET_METRICS, "", {}, request.credentials)
+                    call = ApiCall(GET_METRICS, "", {}, request.credentials)
                     async with self._guard.audited(call) as audited:
                         audited.actor = await self._authenticator.authenticate(call.credentials)
                         await self._guard.authorizer.authorize(audited.actor, call)
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
-            case operations.GET_CHANGE_FEED.name:
+            case GET_CHANGE_FEED.name:
                 leader = self._health().get("leader", "")
                 feed = self._change_feed.view(index=self._replica.state.index, leader=leader)
                 return d.ReadReply(json=orjson.dumps(feed))
-            case operations.LIST_LISTENERS.name:
+            case LIST_LISTENERS.name:
                 # Unauthenticated: the gateway needs the listeners to decide how to authenticate a
                 # caller.
                 if request.fresh:
@@ -381,16 +388,14 @@ class GatewayService:
         """Carry out an action and return what it changed."""
         if request.credentials.site and self._relay is not None:
             return await self._relay.act(request)
-        if request.action == operations.AUTHENTICATE_LISTENER_REQUEST.name:
+        if request.action == AUTHENTICATE_LISTENER_REQUEST.name:
             # The gateway's own admission check, made before it processes a caller's request body.
             async with self._guard.audited(submissions.listener_call(request)):
                 await self._admit(request)
             return d.ReadReply()
         handler = self._actions.handlers.get(request.action)
         operation = (
-            handler.operation
-            if handler
-            else operations.Operation(request.action, permission=operations.SIGNED_IN)
+            handler.operation if handler else Operation(request.action, permission=SIGNED_IN)
         )
         arguments = lossless_json.loads_stored(request.json) if request.json else {}
         call = ApiCall(operation, request.id, arguments, request.credentials)

@@ -18,7 +18,6 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS
-from molecule.model import operations
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
@@ -28,6 +27,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.idempotency_keys import created_at_ms, key_or_batch_created_at_ms
 from molecule.model.naming.ids import IdempotencyKey, ProcessName
+from molecule.model.operations.base import SUBMIT
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.external_credentials import is_jwt
 from molecule.wire.v1 import door_pb2 as d
@@ -165,7 +165,7 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
     limited = limited_caller_key(request.environment, request.process, key)
     if limited in state.keys:
         return limited
-    if policy.allows(actor, operations.SUBMIT):
+    if policy.allows(actor, SUBMIT):
         return key
     execution = state.keys.get(IdempotencyKey(key))
     known = execution and (state.executions.get(execution) or state.ended.get(execution))

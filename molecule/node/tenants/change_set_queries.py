@@ -6,8 +6,8 @@ from dataclasses import asdict
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
-from molecule.model.access_operations import promotions
+from molecule.model.operations import promotions
+from molecule.model.operations.deployments import EXPORT_FILES
 from molecule.node.access import change_sets
 from molecule.node.access.change_sets import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
@@ -59,7 +59,7 @@ class ChangeSetQueries:
         environment = change.content.environment
         if not change.content.changes_settings:
             return ""
-        needed = (operations.EXPORT_FILES.permission, promotions.APPROVE_PROMOTION.permission)
+        needed = (EXPORT_FILES.permission, promotions.APPROVE_PROMOTION.permission)
         if not any(policy.allows(current_caller(), each, Resource(environment)) for each in needed):
             return f"[the diff of the settings needs the permission {needed[0]}]\n"
         if change.status != "pending":

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import environments
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations import environments
 from molecule.node.access.change_sets import ProcessChange
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.source_files import SourceQueries, find_version

@@ -6,7 +6,7 @@ from typing import Any, Final, TypeVar
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.quota import QUOTA_KIND, RATE_KIND, Quota
-from molecule.model.access_operations import environments
+from molecule.model.operations import environments
 from molecule.node.access.promotion_rules import RULES, PromotionRule
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action

@@ -10,9 +10,9 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.handlers.deployments import deployment_commands
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.deployments import ApplyArguments
 from molecule.node.access.change_sets import settings_digest
 from molecule.node.operation_handlers import ActionCall
 from molecule.node.queries.deployed_files import DeployedFiles
@@ -92,7 +92,7 @@ class SingleProcess:
 
 
 async def of_call(
-    call: ActionCall[operations.ApplyArguments], state: ClusterState, deployed_files: DeployedFiles
+    call: ActionCall[ApplyArguments], state: ClusterState, deployed_files: DeployedFiles
 ) -> SingleProcess | None:
     """Return the request's single process, or None if it applies a whole repository."""
     environment, fields = call.name, call.arguments
@@ -111,9 +111,7 @@ async def of_call(
     )
 
 
-def _check_request(
-    state: ClusterState, environment: str, fields: operations.ApplyArguments
-) -> None:
+def _check_request(state: ClusterState, environment: str, fields: ApplyArguments) -> None:
     if not fields.get("process"):
         if "instead_of" in fields or "trigger_on" in fields:
             raise InvalidInput("instead_of and trigger_on need `process`", field="process")

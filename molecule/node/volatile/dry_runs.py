@@ -13,11 +13,11 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.handlers.executions import volatile_execution_commands
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId
+from molecule.model.operations.processes import DRY_RUN, DryRunArguments
 from molecule.node.access import version_checks
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -54,12 +54,12 @@ class DryRuns:
         self._records = records
         self._cluster_time_ms = cluster_time_ms
 
-    @handles_action(operations.DRY_RUN)
-    async def _handle_run(self, call: ActionCall[operations.DryRunArguments]) -> View:
+    @handles_action(DRY_RUN)
+    async def _handle_run(self, call: ActionCall[DryRunArguments]) -> View:
         return await self.run(call.actor, call.name, call.arguments, wait_ms=call.wait_ms)
 
     async def run(
-        self, actor: Actor, process: str, fields: operations.DryRunArguments, *, wait_ms: int
+        self, actor: Actor, process: str, fields: DryRunArguments, *, wait_ms: int
     ) -> Mapping[str, Any]:
         """Run a dry run and return its report, including the node on which it ran."""
         request = d.SubmitRequest(

@@ -7,8 +7,8 @@ from molecule.component.json_schema import Schema
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.model.access_operations.mcp import KEY_ARGUMENT
 from molecule.model.errors import InvalidConfig
+from molecule.model.operations.mcp import KEY_ARGUMENT
 
 _NO_ARGUMENTS: Final = {"type": "object", "additionalProperties": False}
 

@@ -8,8 +8,8 @@ from mcp.client.streamable_http import streamable_http_client
 
 from molecule.api.application import build
 from molecule.api.middleware.session_cookie import COOKIE
-from molecule.model.access_operations import mcp
 from molecule.model.errors import OutcomeUnknown
+from molecule.model.operations import mcp
 from molecule.model.settings.oidc_settings import OidcSettings
 from tests.fakes.gateway_service import TOKEN
 

@@ -9,8 +9,12 @@ import pytest
 from pydantic import BaseModel
 
 from molecule.api.http import bodies
-from molecule.model import operations
-from molecule.model.operations import ActionOperation, ReadOperation
+from molecule.model.operations.base import ActionOperation, ReadOperation
+from molecule.model.operations.gateway import (
+    AUTHENTICATE_LISTENER_REQUEST,
+    GET_CHANGE_FEED,
+    LIST_LISTENERS,
+)
 from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.wire.v1.door_pb2 import ActRequest, ReadRequest
 from tests.fakes.gateway_service import FakeGatewayService
@@ -63,9 +67,9 @@ async def test_every_operation_has_a_route(sent: list[Any]) -> None:
     """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
     reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
     actions = {call.action for call in sent if isinstance(call, ActRequest)}
-    reads.add(operations.GET_CHANGE_FEED.name)  # Only an open event stream sends it.
-    assert reads | {operations.LIST_LISTENERS.name, "csrf_check"} == set(READS)
-    assert actions | {operations.AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
+    reads.add(GET_CHANGE_FEED.name)  # Only an open event stream sends it.
+    assert reads | {LIST_LISTENERS.name, "csrf_check"} == set(READS)
+    assert actions | {AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")

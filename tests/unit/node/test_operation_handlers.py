@@ -7,8 +7,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from molecule.config import Limits
-from molecule.model import operations
-from molecule.model.operations import ActionOperation, Operation, ReadOperation
+from molecule.model.operations.base import ActionOperation, Operation, ReadOperation
+from molecule.model.operations.nodes import LIST_NODES
 from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.node.network.handlers import NetworkHandlers
 from molecule.node.operation_handlers import CatchUp, View, find_handlers, handles_read
@@ -64,7 +64,7 @@ def test_the_actions_that_need_no_current_replica(service: GatewayService) -> No
 
 def test_two_handlers_for_one_operation_are_rejected() -> None:
     class Nodes:
-        @handles_read(operations.LIST_NODES)
+        @handles_read(LIST_NODES)
         async def page(self, _name: str, _query: Mapping[str, str]) -> View:
             return {}
 

@@ -9,7 +9,12 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.schemas.requests import EmptyBody
-from molecule.model import operations
+from molecule.model.operations.cluster import (
+    GET_LAST_BACKUP,
+    LIST_HELD_PROCESSES,
+    RELEASE_PROCESS,
+    START_BACKUP,
+)
 
 ProcessName = Annotated[str, Path(min_length=1, max_length=128)]
 
@@ -123,19 +128,19 @@ def router(api: ApiContext) -> APIRouter:
     @routes.get("/cluster/backup", **response_docs(BackupShape))
     async def last(request: Request) -> Response:
         """Get the cluster's last backup."""
-        return await api.run_action(request, operations.GET_LAST_BACKUP)
+        return await api.run_action(request, GET_LAST_BACKUP)
 
     @routes.post(
         "/cluster/backup", **response_docs(BackupShape), openapi_extra=request_body_docs(EmptyBody)
     )
     async def backup(request: Request) -> Response:
         """Start a backup on the responding node. The backup continues after the response."""
-        return await api.run_action(request, operations.START_BACKUP, model=EmptyBody)
+        return await api.run_action(request, START_BACKUP, model=EmptyBody)
 
     @routes.get("/cluster/held", **response_docs(HeldShape))
     async def held(request: Request) -> Response:
         """List the processes and executions that are still held after a restore."""
-        return await api.run_action(request, operations.LIST_HELD_PROCESSES)
+        return await api.run_action(request, LIST_HELD_PROCESSES)
 
     @routes.post(
         "/cluster/release/{process}",
@@ -144,6 +149,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def release(request: Request, process: ProcessName) -> Response:
         """Release a process that is held after a restore."""
-        return await api.run_action(request, operations.RELEASE_PROCESS, process, model=LetGoBody)
+        return await api.run_action(request, RELEASE_PROCESS, process, model=LetGoBody)
 
     return routes

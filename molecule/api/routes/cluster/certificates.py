@@ -8,7 +8,7 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.schemas.certificates import CertificatesShape
-from molecule.model import operations
+from molecule.model.operations.nodes import LIST_CERTIFICATES
 
 
 def router(api: ApiContext, reload_certificate: Callable[[], object]) -> APIRouter:
@@ -18,7 +18,7 @@ def router(api: ApiContext, reload_certificate: Callable[[], object]) -> APIRout
     @routes.get("/certificates", **response_docs(CertificatesShape))
     async def certificates(request: Request) -> Response:
         """List this node's certificates, their expiry times and the CAs that it trusts."""
-        answer = await api.read(request, operations.LIST_CERTIFICATES)
+        answer = await api.read(request, LIST_CERTIFICATES)
         # The node has just read the files. A client that learns of a new certificate here may trust
         # only that one from now on, so reload it without waiting for the next poll.
         reload_certificate()

@@ -25,7 +25,15 @@ from molecule.api.schemas.requests import (
     TransferBody,
 )
 from molecule.config import NODE_NAME
-from molecule.model import operations
+from molecule.model.operations.nodes import (
+    ADMIT_NODE,
+    CREATE_JOIN_TOKEN,
+    GET_CA_CERTIFICATE,
+    JOIN_CLUSTER,
+    LEAVE_CLUSTER,
+    PREFLIGHT_JOIN,
+    TRANSFER_LEADERSHIP,
+)
 
 NodeName = Annotated[str, Path(min_length=1, max_length=64)]
 NewName = Annotated[str, Path(pattern=NODE_NAME)]
@@ -40,7 +48,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def token(request: Request) -> Response:
         """Create a single-use join token."""
-        return await api.run_action(request, operations.CREATE_JOIN_TOKEN, model=TokenBody)
+        return await api.run_action(request, CREATE_JOIN_TOKEN, model=TokenBody)
 
     @routes.post(
         "/cluster/admit/{node}",
@@ -49,19 +57,19 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def admit(request: Request, node: NewName) -> Response:
         """Admit a node that already has a certificate from the cluster's CA."""
-        return await api.run_action(request, operations.ADMIT_NODE, node, model=AdmitBody)
+        return await api.run_action(request, ADMIT_NODE, node, model=AdmitBody)
 
     @routes.get("/cluster/authority", **response_docs(AuthorityShape))
     async def authority(request: Request) -> Response:
         """Get the cluster's CA certificate. No authentication is required."""
-        return await api.run_action(request, operations.GET_CA_CERTIFICATE)
+        return await api.run_action(request, GET_CA_CERTIFICATE)
 
     @routes.post(
         "/cluster/join", **response_docs(JoinedShape), openapi_extra=request_body_docs(JoinBody)
     )
     async def join(request: Request) -> Response:
         """Redeem a join token for certificates. The joining node then requests the log."""
-        return await api.run_action(request, operations.JOIN_CLUSTER, model=JoinBody)
+        return await api.run_action(request, JOIN_CLUSTER, model=JoinBody)
 
     @routes.post(
         "/cluster/preflight",
@@ -70,7 +78,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def preflight(request: Request) -> Response:
         """Check a join token without using it, and list the voters that the node must reach."""
-        return await api.run_action(request, operations.PREFLIGHT_JOIN, model=PreflightBody)
+        return await api.run_action(request, PREFLIGHT_JOIN, model=PreflightBody)
 
     @routes.post(
         "/cluster/leave/{node}",
@@ -79,7 +87,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def leave(request: Request, node: NodeName) -> Response:
         """Remove a drained or dead node from the cluster permanently."""
-        return await api.run_action(request, operations.LEAVE_CLUSTER, node, model=LeaveBody)
+        return await api.run_action(request, LEAVE_CLUSTER, node, model=LeaveBody)
 
     @routes.post(
         "/cluster/transfer",
@@ -88,6 +96,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def transfer(request: Request) -> Response:
         """Transfer leadership to another voter."""
-        return await api.run_action(request, operations.TRANSFER_LEADERSHIP, model=TransferBody)
+        return await api.run_action(request, TRANSFER_LEADERSHIP, model=TransferBody)
 
     return routes

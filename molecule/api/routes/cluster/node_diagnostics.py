@@ -8,7 +8,7 @@ from starlette.responses import Response
 
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
-from molecule.model import operations
+from molecule.model.operations.nodes import GET_CHECKUP
 
 
 class FillsShape(BaseModel):
@@ -49,6 +49,6 @@ def router(api: ApiContext) -> APIRouter:
     @routes.get("/checkup", **response_docs(CheckupShape))
     async def checkup(request: Request) -> Response:
         """Get this node's peer links, limits, missing libraries and disk usage by process."""
-        return await api.read(request, operations.GET_CHECKUP)
+        return await api.read(request, GET_CHECKUP)
 
     return routes

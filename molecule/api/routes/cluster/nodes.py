@@ -12,7 +12,13 @@ from molecule.api.http.query_parameters import FRESH, PAGE
 from molecule.api.schemas.membership import DrainPlanShape
 from molecule.api.schemas.requests import DrainBody, UndrainBody
 from molecule.api.schemas.responses import NodePage, NodeShape
-from molecule.model import operations
+from molecule.model.operations.nodes import (
+    DRAIN_NODE,
+    GET_NODE,
+    LIST_NODES,
+    PLAN_DRAIN,
+    UNDRAIN_NODE,
+)
 
 _SHOW: Final = (FRESH,)
 NodeName = Annotated[str, Path(min_length=1, max_length=64)]
@@ -30,7 +36,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def nodes(request: Request) -> Response:
         """List all nodes, ordered by id."""
-        return await api.read(request, operations.LIST_NODES, query=PAGE)
+        return await api.read(request, LIST_NODES, query=PAGE)
 
     @routes.get(
         "/nodes/{node}",
@@ -40,7 +46,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def node(request: Request, node: NodeName) -> Response:
         """Get a node, including its identity, load and assignments."""
-        return await api.read(request, operations.GET_NODE, name=node, query=_SHOW)
+        return await api.read(request, GET_NODE, name=node, query=_SHOW)
 
     _add_drain_actions(routes, api)
     return routes
@@ -51,7 +57,7 @@ def _add_drain_actions(routes: APIRouter, api: ApiContext) -> None:
     @routes.get("/nodes/{node}/drain-plan", tags=["nodes"], **response_docs(DrainPlanShape))
     async def drain_plan(request: Request, node: NodeName) -> Response:
         """Preview the result of draining a node, without changing anything."""
-        return await api.run_action(request, operations.PLAN_DRAIN, node)
+        return await api.run_action(request, PLAN_DRAIN, node)
 
     @routes.post(
         "/nodes/{node}/drain",
@@ -61,7 +67,7 @@ def _add_drain_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def drain(request: Request, node: NodeName) -> Response:
         """Drain a node: assign it no new work, and move its triggers and executions away."""
-        return await api.run_action(request, operations.DRAIN_NODE, node, model=DrainBody)
+        return await api.run_action(request, DRAIN_NODE, node, model=DrainBody)
 
     @routes.post(
         "/nodes/{node}/undrain",
@@ -71,4 +77,4 @@ def _add_drain_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def undrain(request: Request, node: NodeName) -> Response:
         """Let a drained node accept work again."""
-        return await api.run_action(request, operations.UNDRAIN_NODE, node, model=UndrainBody)
+        return await api.run_action(request, UNDRAIN_NODE, node, model=UndrainBody)

@@ -11,7 +11,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH
 from molecule.api.schemas.requests import PurgeBody
 from molecule.api.schemas.retention import PurgeAnswer, RetentionShape
-from molecule.model import operations
+from molecule.model.operations.cluster import GET_RETENTION, PURGE_HISTORY
 
 _SHOW: Final = (FRESH,)
 
@@ -27,13 +27,13 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def retention(request: Request) -> Response:
         """Get the limits and size of each retention class on this node, and known disk usage."""
-        return await api.read(request, operations.GET_RETENTION, query=_SHOW)
+        return await api.read(request, GET_RETENTION, query=_SHOW)
 
     @routes.post(
         "/retention/purge", **response_docs(PurgeAnswer), openapi_extra=request_body_docs(PurgeBody)
     )
     async def purge(request: Request) -> Response:
         """Purge old data of finished executions. This works even while submissions are rejected."""
-        return await api.run_action(request, operations.PURGE_HISTORY, model=PurgeBody)
+        return await api.run_action(request, PURGE_HISTORY, model=PurgeBody)
 
     return routes

@@ -11,7 +11,7 @@ from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import FRESH
 from molecule.api.schemas.diagnostics import Postmortem, PostmortemPage
 from molecule.api.schemas.responses import ClusterShape
-from molecule.model import operations
+from molecule.model.operations.cluster import GET_CLUSTER, GET_POSTMORTEM, LIST_POSTMORTEMS
 
 _SHOW: Final = (FRESH,)
 PostmortemName = Annotated[
@@ -36,7 +36,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def cluster(request: Request) -> Response:
         """Get the cluster status: leader, voters, execution counts and failure tolerance."""
-        return await api.read(request, operations.GET_CLUSTER, query=_SHOW)
+        return await api.read(request, GET_CLUSTER, query=_SHOW)
 
     @routes.get(
         "/cluster/postmortems",
@@ -46,7 +46,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def postmortems(request: Request) -> Response:
         """List the failover reports for lost nodes, newest first."""
-        return await api.read(request, operations.LIST_POSTMORTEMS, query=_SHOW)
+        return await api.read(request, LIST_POSTMORTEMS, query=_SHOW)
 
     @routes.get(
         "/cluster/postmortems/{postmortem}",
@@ -56,6 +56,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def postmortem(request: Request, postmortem: PostmortemName) -> Response:
         """Get a failover report: how a node's loss was detected, and its impact."""
-        return await api.read(request, operations.GET_POSTMORTEM, name=postmortem, query=_SHOW)
+        return await api.read(request, GET_POSTMORTEM, name=postmortem, query=_SHOW)
 
     return routes

@@ -6,7 +6,7 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.schemas.upgrades import FinalizeBody, FinalShape, PreflightShape, UpgradeShape
-from molecule.model import operations
+from molecule.model.operations.cluster import CHECK_UPGRADE, FINALIZE_UPGRADE, GET_UPGRADE_STATUS
 
 
 def router(api: ApiContext) -> APIRouter:
@@ -16,12 +16,12 @@ def router(api: ApiContext) -> APIRouter:
     @routes.get("/upgrade", **response_docs(UpgradeShape))
     async def status(request: Request) -> Response:
         """Get each node's version, the rules version in effect and what finalizing would enable."""
-        return await api.run_action(request, operations.GET_UPGRADE_STATUS)
+        return await api.run_action(request, GET_UPGRADE_STATUS)
 
     @routes.get("/upgrade/preflight", **response_docs(PreflightShape))
     async def preflight(request: Request) -> Response:
         """Check whether the next version can be installed now, without changing anything."""
-        return await api.run_action(request, operations.CHECK_UPGRADE)
+        return await api.run_action(request, CHECK_UPGRADE)
 
     @routes.post(
         "/upgrade/finalize",
@@ -30,6 +30,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def finalize(request: Request) -> Response:
         """Finalize an upgrade and enable the new version's features. This cannot be undone."""
-        return await api.run_action(request, operations.FINALIZE_UPGRADE, model=FinalizeBody)
+        return await api.run_action(request, FINALIZE_UPGRADE, model=FinalizeBody)
 
     return routes

@@ -13,8 +13,6 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
-from molecule.model import operations
-from molecule.model.access_operations import mcp
 from molecule.model.errors import (
     ApprovalRequired,
     Denied,
@@ -24,7 +22,10 @@ from molecule.model.errors import (
     Overloaded,
     Unavailable,
 )
-from molecule.model.operation_scopes import Scope
+from molecule.model.operations import mcp
+from molecule.model.operations.base import PUBLIC
+from molecule.model.operations.nodes import JOIN_CLUSTER, TRANSFER_LEADERSHIP
+from molecule.model.operations.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields
 from molecule.node.access.audit.event_buffer import WINDOW_MS, Budget, Source
@@ -95,7 +96,7 @@ class Auditor:
             )
         await self._find_environment(request)
         event = self._event(request, "started")
-        if request.call.operation is operations.TRANSFER_LEADERSHIP:
+        if request.call.operation is TRANSFER_LEADERSHIP:
             # A transfer is the way out when the leader cannot write, as on a full disk.
             with contextlib.suppress(MoleculeError, TimeoutError):
                 async with asyncio.timeout(_OPTIONAL_WAIT_S):
@@ -154,7 +155,7 @@ class Auditor:
             if "session" in request.view:
                 request.actor = Actor(ActorKind.USER, request.view["user"])
             # Any other public action only prepares a sign-in, and anyone can repeat it.
-            if "session" in request.view or call.operation is operations.JOIN_CLUSTER:
+            if "session" in request.view or call.operation is JOIN_CLUSTER:
                 await self.writer.commit(self._result_event(request))
         elif event_fields.is_change(call):
             await self._find_environment(request)
@@ -203,7 +204,7 @@ class Auditor:
 
 
 def _is_public(request: AuditedRequest) -> bool:
-    return request.call.operation.permission == operations.PUBLIC
+    return request.call.operation.permission == PUBLIC
 
 
 def _denial_source(request: AuditedRequest) -> Source:

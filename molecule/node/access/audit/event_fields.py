@@ -9,8 +9,21 @@ from typing import Any, Final
 import orjson
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.model import operations
-from molecule.model.access_operations import design, mcp, promotions, roles
+from molecule.model.operations import design, mcp, promotions, roles
+from molecule.model.operations.base import ActionOperation, Operation
+from molecule.model.operations.cluster import (
+    CHECK_UPGRADE,
+    GET_LAST_BACKUP,
+    GET_UPGRADE_STATUS,
+    LIST_HELD_PROCESSES,
+    PURGE_HISTORY,
+)
+from molecule.model.operations.dead_letters import REDRIVE_DEAD_LETTER, START_BULK_ACTION
+from molecule.model.operations.deployments import APPLY, PLAN_APPLY, PROMOTE, ROLL_BACK
+from molecule.model.operations.executions import RESOLVE_EXECUTION
+from molecule.model.operations.nodes import GET_CA_CERTIFICATE, PLAN_DRAIN, PREFLIGHT_JOIN
+from molecule.model.operations.processes import DRY_RUN, PLAN_DELETE_PROCESS
+from molecule.model.operations.tables_queues_triggers import DELETE_ROW, GET_ROW, PUT_ROW
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
 from molecule.wire.v1 import commands_pb2 as c
@@ -27,16 +40,16 @@ _POLICY_PERMISSIONS: Final = ("environment.", "grant.", "role.", "site.attach")
 _READ_ONLY_ACTIONS: Final = frozenset(
     operation.name
     for operation in (
-        operations.PLAN_APPLY,
-        operations.PLAN_DELETE_PROCESS,
-        operations.PLAN_DRAIN,
-        operations.DRY_RUN,
-        operations.GET_CA_CERTIFICATE,
-        operations.PREFLIGHT_JOIN,
-        operations.GET_LAST_BACKUP,
-        operations.LIST_HELD_PROCESSES,
-        operations.GET_UPGRADE_STATUS,
-        operations.CHECK_UPGRADE,
+        PLAN_APPLY,
+        PLAN_DELETE_PROCESS,
+        PLAN_DRAIN,
+        DRY_RUN,
+        GET_CA_CERTIFICATE,
+        PREFLIGHT_JOIN,
+        GET_LAST_BACKUP,
+        LIST_HELD_PROCESSES,
+        GET_UPGRADE_STATUS,
+        CHECK_UPGRADE,
         mcp.CHECK_TOOL_CALL,
         design.LINT,
         design.EVALUATE,
@@ -49,9 +62,9 @@ _READ_ONLY_ACTIONS: Final = frozenset(
     )
 )
 _ACTIONS_WITH_PLAN: Final = (
-    operations.REDRIVE_DEAD_LETTER,
-    operations.START_BULK_ACTION,
-    operations.PURGE_HISTORY,
+    REDRIVE_DEAD_LETTER,
+    START_BULK_ACTION,
+    PURGE_HISTORY,
     roles.APPLY_ROLES,
 )
 _PROMOTION_DECISIONS: Final = (
@@ -59,7 +72,7 @@ _PROMOTION_DECISIONS: Final = (
     promotions.REJECT_PROMOTION,
     promotions.WITHDRAW_PROMOTION,
 )
-_ROW_OPERATIONS: Final = (operations.GET_ROW, operations.PUT_ROW, operations.DELETE_ROW)
+_ROW_OPERATIONS: Final = (GET_ROW, PUT_ROW, DELETE_ROW)
 _ACTION_NAMES: Final = {
     "api_token_create": "token.create",
     "api_token_revoke": "token.revoke",
@@ -73,7 +86,7 @@ _ACTION_NAMES: Final = {
 def is_change(call: ApiCall) -> bool:
     """Return whether a call may change anything. An action does, unless it is listed here."""
     operation = call.operation
-    if not isinstance(operation, operations.ActionOperation):
+    if not isinstance(operation, ActionOperation):
         return False
     is_plan = operation in _ACTIONS_WITH_PLAN and call.arguments.get("plan")
     return not is_plan and operation.name not in _READ_ONLY_ACTIONS
@@ -99,7 +112,7 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
             name: _text(value)
             for name in (call.arguments if is_policy else _ARGUMENTS)
             if (value := call.arguments.get(name)) not in unset
-            and (name != "answers" or operation is operations.RESOLVE_EXECUTION)
+            and (name != "answers" or operation is RESOLVE_EXECUTION)
         }
     return c.AuditEvent(
         actor="anonymous" if actor.kind is ActorKind.ANONYMOUS else actor.subject,
@@ -119,11 +132,11 @@ def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
     """Return the versions that a deployment left active, an author, a session or an execution."""
     if call.operation is submissions.TOOL_CALL:
         return {name: _text(value) for name, value in view.items() if value}
-    if call.operation is operations.APPLY:
+    if call.operation is APPLY:
         return {"processes": _versions(view)}
     if call.operation in _PROMOTION_DECISIONS:
         return {"promotion": call.name, "author": view["author"], "processes": _versions(view)}
-    if call.operation in (operations.PROMOTE, operations.ROLL_BACK) and view.get("version"):
+    if call.operation in (PROMOTE, ROLL_BACK) and view.get("version"):
         return {"version": _text(view["version"])}
     if "session" in view and "provider" in view:
         return {"session": view["session"], "provider": view["provider"]}
@@ -135,7 +148,7 @@ def _versions(view: Mapping[str, Any]) -> str:
     return _text(" ".join(versions))
 
 
-def _action(operation: operations.Operation) -> str:
+def _action(operation: Operation) -> str:
     if operation.name.endswith("sign_in"):
         return "session.sign_in"
     if "." in operation.permission:

@@ -11,10 +11,10 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.access_operations import audit
 from molecule.model.encoding import audit_chain
 from molecule.model.encoding.audit_chain import AuditChain, BrokenChain, ChainVerifier, Link
 from molecule.model.errors import Conflict, Forbidden, InvalidInput, MoleculeError, Unavailable
+from molecule.model.operations import audit
 from molecule.node.access.audit.writer import AuditWriter, is_enabled
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read

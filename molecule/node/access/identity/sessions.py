@@ -5,9 +5,9 @@ from dataclasses import asdict
 
 from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
-from molecule.model.access_operations import identity
 from molecule.model.errors import NotFound, Unauthenticated
-from molecule.model.operations import NoArguments
+from molecule.model.operations import identity
+from molecule.model.operations.base import NoArguments
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.records import LOCAL, SESSIONS, TOKENS, Session
 from molecule.node.access.identity.session_store import SessionStore, session_view

@@ -10,9 +10,9 @@ from molecule.access import grants
 from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor
-from molecule.model.access_operations import oidc
 from molecule.model.errors import Conflict, Forbidden, Unauthenticated
-from molecule.model.operations import NoArguments
+from molecule.model.operations import oidc
+from molecule.model.operations.base import NoArguments
 from molecule.node.access.external_credentials import is_jwt
 from molecule.node.access.identity.directory import IdentityDirectory
 from molecule.node.access.identity.records import USERS

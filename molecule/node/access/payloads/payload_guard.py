@@ -6,7 +6,6 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import CLUSTER, Resource
 from molecule.access.policy import Actor
-from molecule.model import operations as ops
 from molecule.model.errors import (
     Denied,
     Forbidden,
@@ -15,7 +14,17 @@ from molecule.model.errors import (
     NotFound,
     StepError,
 )
-from molecule.model.operation_scopes import Scope
+from molecule.model.operations.cluster import GET_CLUSTER, SET_MAINTENANCE
+from molecule.model.operations.dead_letters import (
+    LIST_DEAD_LETTERS,
+    LIST_REJECTED_ROWS,
+    REDRIVE_DEAD_LETTER,
+    START_BULK_ACTION,
+)
+from molecule.model.operations.executions import LIST_EXECUTIONS
+from molecule.model.operations.processes import DRY_RUN
+from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tables_queues_triggers import GET_ROW, LIST_ROWS, PUT_ROW
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads import redaction
 from molecule.node.access.payloads.redaction import REDACTED
@@ -25,10 +34,10 @@ from molecule.wire.v1 import door_pb2 as d
 
 READ_PAYLOADS: Final = "payload.read"
 
-_CLUSTER_VIEWS: Final = (ops.GET_CLUSTER, ops.SET_MAINTENANCE)
-_ROW_READS: Final = (ops.LIST_ROWS, ops.GET_ROW)
+_CLUSTER_VIEWS: Final = (GET_CLUSTER, SET_MAINTENANCE)
+_ROW_READS: Final = (LIST_ROWS, GET_ROW)
 """Reads that are refused instead of redacted, because their names and cursors are row keys."""
-_MAY_QUOTE_IN_ERRORS: Final = (ops.REDRIVE_DEAD_LETTER, ops.DRY_RUN, ops.PUT_ROW)
+_MAY_QUOTE_IN_ERRORS: Final = (REDRIVE_DEAD_LETTER, DRY_RUN, PUT_ROW)
 
 
 def reveals_payloads(view: View) -> bool:
@@ -53,8 +62,8 @@ class PayloadGuard:
         """Raise `Denied` for a request whose result would confirm a guess about a payload."""
         if call.operation in _ROW_READS:
             policy.require(actor, READ_PAYLOADS, Resource(call.name.partition("/")[0]))
-        is_bulk = call.operation == ops.START_BULK_ACTION
-        if not is_bulk and call.operation not in (ops.LIST_EXECUTIONS, ops.LIST_DEAD_LETTERS):
+        is_bulk = call.operation == START_BULK_ACTION
+        if not is_bulk and call.operation not in (LIST_EXECUTIONS, LIST_DEAD_LETTERS):
             return
         filters = (call.arguments.get("filter") or {}) if is_bulk else call.arguments
         if any(name in ("key", "error") or name.startswith("track.") for name in filters):
@@ -62,9 +71,7 @@ class PayloadGuard:
 
     async def check_download(self, actor: Actor, call: ApiCall) -> None:
         """Raise `Denied` for a file of payloads that `actor` may not read."""
-        if call.operation == ops.LIST_REJECTED_ROWS and not await self._may_read_target(
-            actor, call
-        ):
+        if call.operation == LIST_REJECTED_ROWS and not await self._may_read_target(actor, call):
             raise policy.denial(actor, READ_PAYLOADS, "to download rejected rows")
 
     def _check_search(self, actor: Actor, permission: str, searched: Resource) -> None:
@@ -141,7 +148,7 @@ class PayloadGuard:
             case Scope.BULK_ACTION if self._locator is not None:
                 bulk = self._locator.state().controls.bulks.get(call.name)
                 resources = await self._locator.bulk_items(bulk) if bulk else ()
-            case Scope.PROCESS if call.operation == ops.DRY_RUN:
+            case Scope.PROCESS if call.operation == DRY_RUN:
                 environment = call.arguments.get("environment") or ""
                 resources = [Resource(environment, call.name)]
                 if not environment and self._locator is not None:

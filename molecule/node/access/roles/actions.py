@@ -8,9 +8,9 @@ from molecule.access import policy
 from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import Grant, Role
 from molecule.access.policy import Actor
-from molecule.model import operations
-from molecule.model.access_operations import roles as role_operations
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, NotFound, WrongState
+from molecule.model.operations import roles as role_operations
+from molecule.model.operations.base import NoArguments
 from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.last_admin import keep_an_admin
 from molecule.node.access.record_store import RecordStore
@@ -55,7 +55,7 @@ class RoleActions:
         return asdict(role)
 
     @handles_action(role_operations.DELETE_ROLE)
-    async def _delete_role(self, call: ActionCall[operations.NoArguments]) -> View:
+    async def _delete_role(self, call: ActionCall[NoArguments]) -> View:
         if call.name in BUILT_IN_ROLES:
             raise InvalidInput(f"{call.name} is a built-in role and cannot be deleted")
         role = self._records.get(ROLES, call.name)

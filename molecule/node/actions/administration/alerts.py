@@ -9,9 +9,17 @@ from collections.abc import Callable
 from molecule.cluster.handlers.administration.alert_commands import SILENCE_MS_MAX
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.alert import ALL, TEST
-from molecule.model import operations
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.alerts import (
+    ACKNOWLEDGE_ALERT,
+    END_SILENCE,
+    SILENCE_ALERTS,
+    TEST_ALERT,
+    AlertTestArguments,
+    SilenceArguments,
+)
+from molecule.model.operations.base import NoArguments, ReasonArguments
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.alerts import resolve_alert_id
 from molecule.node.replication import rejections, wire_conversion
@@ -26,8 +34,8 @@ class AlertActions:
         self._forwarder = forwarder
         self._state = state
 
-    @handles_action(operations.ACKNOWLEDGE_ALERT)
-    async def _handle_acknowledge(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(ACKNOWLEDGE_ALERT)
+    async def _handle_acknowledge(self, call: ActionCall[ReasonArguments]) -> View:
         id_ = resolve_alert_id(self._state(), call.name)
         acknowledge = c.AcknowledgeAlert(
             id=id_,
@@ -39,8 +47,8 @@ class AlertActions:
         )
         return {"id": id_, "acknowledged": True}
 
-    @handles_action(operations.END_SILENCE)
-    async def _handle_end_silence(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(END_SILENCE)
+    async def _handle_end_silence(self, call: ActionCall[NoArguments]) -> View:
         existed = call.name in self._state().alerts.silences
         end_silence = c.EndSilence(id=call.name, actor=wire_conversion.actor_to_wire(call.actor))
         try:
@@ -53,8 +61,8 @@ class AlertActions:
                 raise
         return {"id": call.name, "silent": False}
 
-    @handles_action(operations.TEST_ALERT)
-    async def _handle_test(self, call: ActionCall[operations.AlertTestArguments]) -> View:
+    @handles_action(TEST_ALERT)
+    async def _handle_test(self, call: ActionCall[AlertTestArguments]) -> View:
         severity = str(call.arguments.get("severity", "ticket"))
         command = c.TestAlert(
             id=_new_id(),
@@ -65,13 +73,13 @@ class AlertActions:
         await self._propose(c.Command(version=1, test_alert=command), call.within_s, TEST)
         return {"id": command.id, "name": TEST, "severity": severity}
 
-    @handles_action(operations.SILENCE_ALERTS)
-    async def _handle_silence(self, call: ActionCall[operations.SilenceArguments]) -> View:
+    @handles_action(SILENCE_ALERTS)
+    async def _handle_silence(self, call: ActionCall[SilenceArguments]) -> View:
         by = wire_conversion.actor_to_wire(call.actor)
         return await self._silence(call.name, call.arguments, by, within_s=call.within_s)
 
     async def _silence(
-        self, name: str, fields: operations.SilenceArguments, by: c.Actor, *, within_s: float
+        self, name: str, fields: SilenceArguments, by: c.Actor, *, within_s: float
     ) -> View:
         if name not in (ALL, TEST, *ALERTS):
             raise NotFound(f"there is no alert {name}; valid names: {', '.join(sorted(ALERTS))}")

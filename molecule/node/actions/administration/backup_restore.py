@@ -12,9 +12,16 @@ from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import restore_views
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.cluster import (
+    GET_LAST_BACKUP,
+    LIST_HELD_PROCESSES,
+    RELEASE_PROCESS,
+    START_BACKUP,
+    ReleaseProcessArguments,
+)
 from molecule.node.access import visibility
 from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner
@@ -44,8 +51,8 @@ class BackupRestoreActions:
         self._backups, self._forwarder = backups, forwarder
         self._state, self._limits = state, limits
 
-    @handles_action(operations.START_BACKUP)
-    async def _handle_backup(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(START_BACKUP)
+    async def _handle_backup(self, call: ActionCall[NoArguments]) -> View:
         await self.backup()
         await call.barrier.catch_up_if_possible()
         return self.last_backup()
@@ -55,8 +62,8 @@ class BackupRestoreActions:
         await self._backups.request_backup(within_s=_RESPOND_WITHIN_S)
         return self._backup_status()
 
-    @handles_action(operations.GET_LAST_BACKUP)
-    async def _handle_last_backup(self, _call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(GET_LAST_BACKUP)
+    async def _handle_last_backup(self, _call: ActionCall[NoArguments]) -> View:
         return self.last_backup()
 
     def last_backup(self) -> View:
@@ -70,8 +77,8 @@ class BackupRestoreActions:
             "under_way": self._backups.is_running,
         }
 
-    @handles_action(operations.LIST_HELD_PROCESSES)
-    async def _handle_held(self, _call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(LIST_HELD_PROCESSES)
+    async def _handle_held(self, _call: ActionCall[NoArguments]) -> View:
         return self.held()
 
     def held(self) -> View:
@@ -90,8 +97,8 @@ class BackupRestoreActions:
             "items": items,
         }
 
-    @handles_action(operations.RELEASE_PROCESS)
-    async def _handle_release(self, call: ActionCall[operations.ReleaseProcessArguments]) -> View:
+    @handles_action(RELEASE_PROCESS)
+    async def _handle_release(self, call: ActionCall[ReleaseProcessArguments]) -> View:
         view = await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
         await call.barrier.catch_up_if_possible()
         name = (view["environment"], ProcessName(call.name))
@@ -101,7 +108,7 @@ class BackupRestoreActions:
         self,
         actor: Actor,
         process: str,
-        fields: operations.ReleaseProcessArguments,
+        fields: ReleaseProcessArguments,
         *,
         within_s: float,
     ) -> View:

@@ -7,9 +7,16 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.base import NoArguments, ReasonArguments
+from molecule.model.operations.nodes import (
+    DRAIN_NODE,
+    GET_NODE,
+    PLAN_DRAIN,
+    UNDRAIN_NODE,
+    DrainArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -37,8 +44,8 @@ class DrainActions:
         self._limits = limits
 
     # The effect of a drain depends on the current load of the other nodes.
-    @handles_action(operations.PLAN_DRAIN)
-    async def _handle_plan(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(PLAN_DRAIN)
+    async def _handle_plan(self, call: ActionCall[NoArguments]) -> View:
         return await self.plan(call.name)
 
     async def plan(self, name: str) -> View:
@@ -48,13 +55,13 @@ class DrainActions:
         holdings = await self._replica_locator.query()
         return self._plan_view(node, planned, holdings)
 
-    @handles_action(operations.DRAIN_NODE)
-    async def _handle_drain(self, call: ActionCall[operations.DrainArguments]) -> View:
+    @handles_action(DRAIN_NODE)
+    async def _handle_drain(self, call: ActionCall[DrainArguments]) -> View:
         await self.drain(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_NODE, call.name)
+        return await call.read_back(GET_NODE, call.name)
 
     async def drain(
-        self, actor: Actor, name: str, fields: operations.DrainArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: DrainArguments, *, within_s: float
     ) -> None:
         """Start draining the node.
 
@@ -78,13 +85,13 @@ class DrainActions:
         )
         await self._propose(c.Command(version=1, drain_node=command), name, within_s)
 
-    @handles_action(operations.UNDRAIN_NODE)
-    async def _handle_undrain(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(UNDRAIN_NODE)
+    async def _handle_undrain(self, call: ActionCall[ReasonArguments]) -> View:
         await self.undrain(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_NODE, call.name)
+        return await call.read_back(GET_NODE, call.name)
 
     async def undrain(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Let the node accept work again."""
         command = c.UndrainNode(
@@ -100,7 +107,7 @@ class DrainActions:
             raise NotFound(f"no node {name} has registered")
         return node
 
-    def _timeout_ms(self, fields: operations.DrainArguments) -> int:
+    def _timeout_ms(self, fields: DrainArguments) -> int:
         requested_ms = fields.get("timeout_ms")
         if requested_ms is None:
             return self._limits.drain_ms_default

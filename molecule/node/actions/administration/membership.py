@@ -16,7 +16,6 @@ from molecule.cluster.node_handlers import membership_commands
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import NodeConfig
-from molecule.model import operations
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
@@ -28,6 +27,22 @@ from molecule.model.errors import (
     WrongState,
 )
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.nodes import (
+    ADMIT_NODE,
+    CREATE_JOIN_TOKEN,
+    GET_CA_CERTIFICATE,
+    JOIN_CLUSTER,
+    LEAVE_CLUSTER,
+    PREFLIGHT_JOIN,
+    TRANSFER_LEADERSHIP,
+    AdmitArguments,
+    JoinArguments,
+    JoinTokenArguments,
+    LeaveArguments,
+    PreflightArguments,
+    TransferArguments,
+)
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
@@ -74,14 +89,12 @@ class MembershipActions:
 
     # ---- joining
 
-    @handles_action(operations.CREATE_JOIN_TOKEN, catch_up=CatchUp.SKIP)
-    async def _handle_create_join_token(
-        self, call: ActionCall[operations.JoinTokenArguments]
-    ) -> View:
+    @handles_action(CREATE_JOIN_TOKEN, catch_up=CatchUp.SKIP)
+    async def _handle_create_join_token(self, call: ActionCall[JoinTokenArguments]) -> View:
         return await self.create_join_token(call.actor, call.arguments, within_s=call.within_s)
 
     async def create_join_token(
-        self, actor: Actor, fields: operations.JoinTokenArguments, *, within_s: float
+        self, actor: Actor, fields: JoinTokenArguments, *, within_s: float
     ) -> View:
         """Create a single-use join token.
 
@@ -109,12 +122,12 @@ class MembershipActions:
         token = f"mjt_{self._config.cluster}_{certificate_authorities.fingerprint(ca)}_{secret}"
         return {"token": token, "role": role, "expires_at_ms": expires_at_ms}
 
-    @handles_action(operations.ADMIT_NODE, catch_up=CatchUp.SKIP)
-    async def _handle_admit(self, call: ActionCall[operations.AdmitArguments]) -> View:
+    @handles_action(ADMIT_NODE, catch_up=CatchUp.SKIP)
+    async def _handle_admit(self, call: ActionCall[AdmitArguments]) -> View:
         return await self.admit(call.actor, call.name, call.arguments, within_s=call.within_s)
 
     async def admit(
-        self, actor: Actor, name: str, fields: operations.AdmitArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: AdmitArguments, *, within_s: float
     ) -> View:
         """Admit a node whose certificate was already issued by the holder of the CA key.
 
@@ -134,8 +147,8 @@ class MembershipActions:
         await self._propose(c.Command(version=1, admit_node=command), within_s, node=name)
         return {"node": name, "role": role, "admitted": True}
 
-    @handles_action(operations.GET_CA_CERTIFICATE, catch_up=CatchUp.SKIP)
-    async def _handle_ca_certificate(self, _call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(GET_CA_CERTIFICATE, catch_up=CatchUp.SKIP)
+    async def _handle_ca_certificate(self, _call: ActionCall[NoArguments]) -> View:
         return await self.ca_certificate()
 
     async def ca_certificate(self) -> View:
@@ -144,11 +157,11 @@ class MembershipActions:
         return {"cluster": self._config.cluster, "ca": ca.decode()}
 
     # The join token may have just been created on another node, so the replica must catch up.
-    @handles_action(operations.JOIN_CLUSTER)
-    async def _handle_join(self, call: ActionCall[operations.JoinArguments]) -> View:
+    @handles_action(JOIN_CLUSTER)
+    async def _handle_join(self, call: ActionCall[JoinArguments]) -> View:
         return await self.join(call.arguments, within_s=call.within_s)
 
-    async def join(self, fields: operations.JoinArguments, *, within_s: float) -> View:
+    async def join(self, fields: JoinArguments, *, within_s: float) -> View:
         """Redeem a join token: return the joining node's certificates and the peers to contact."""
         config = self._config
         if fields["cluster"] != config.cluster:
@@ -204,8 +217,8 @@ class MembershipActions:
             "site": config.site.model_dump(mode="json", exclude_defaults=True),
         }
 
-    @handles_action(operations.PREFLIGHT_JOIN)
-    async def _handle_preflight(self, call: ActionCall[operations.PreflightArguments]) -> View:
+    @handles_action(PREFLIGHT_JOIN)
+    async def _handle_preflight(self, call: ActionCall[PreflightArguments]) -> View:
         """Reject what a join would reject, or else describe the voters. Nothing is changed."""
         config, state, name = self._config, self._state(), NodeId(call.arguments["node"])
         now_ms = wall_ms()
@@ -246,12 +259,12 @@ class MembershipActions:
 
     # ---- leaving
 
-    @handles_action(operations.LEAVE_CLUSTER)
-    async def _handle_leave(self, call: ActionCall[operations.LeaveArguments]) -> View:
+    @handles_action(LEAVE_CLUSTER)
+    async def _handle_leave(self, call: ActionCall[LeaveArguments]) -> View:
         return await self.leave(call.actor, call.name, call.arguments, within_s=call.within_s)
 
     async def leave(
-        self, actor: Actor, name: str, fields: operations.LeaveArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: LeaveArguments, *, within_s: float
     ) -> View:
         """Permanently remove a drained node, or a lost one if the field `dead` is set."""
         is_member = name in (*self._addresses.voters, *self._addresses.learners)
@@ -332,8 +345,8 @@ class MembershipActions:
         if node.held:
             raise WrongState(f"node {name} still owns {len(node.held)} executions: drain it first")
 
-    @handles_action(operations.TRANSFER_LEADERSHIP, catch_up=CatchUp.SKIP)
-    async def _handle_transfer(self, call: ActionCall[operations.TransferArguments]) -> View:
+    @handles_action(TRANSFER_LEADERSHIP, catch_up=CatchUp.SKIP)
+    async def _handle_transfer(self, call: ActionCall[TransferArguments]) -> View:
         target = str(call.arguments.get("to", ""))
         return await self.transfer(target, within_s=call.within_s)
 

@@ -15,8 +15,9 @@ from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
-from molecule.model import operations
 from molecule.model.errors import Conflict, MoleculeError
+from molecule.model.operations.base import NoArguments, ReasonArguments
+from molecule.model.operations.cluster import CHECK_UPGRADE, FINALIZE_UPGRADE, GET_UPGRADE_STATUS
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -80,8 +81,8 @@ class UpgradeActions:
 
     # ---- status and preflight
 
-    @handles_action(operations.GET_UPGRADE_STATUS)
-    async def _handle_status(self, _call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(GET_UPGRADE_STATUS)
+    async def _handle_status(self, _call: ActionCall[NoArguments]) -> View:
         return self.status()
 
     def status(self) -> View:
@@ -118,8 +119,8 @@ class UpgradeActions:
             ],
         }
 
-    @handles_action(operations.CHECK_UPGRADE)
-    async def _handle_preflight(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(CHECK_UPGRADE)
+    async def _handle_preflight(self, call: ActionCall[NoArguments]) -> View:
         return await self.preflight(call.actor)
 
     async def preflight(self, actor: Actor) -> View:
@@ -279,13 +280,11 @@ class UpgradeActions:
 
     # ---- finalizing
 
-    @handles_action(operations.FINALIZE_UPGRADE)
-    async def _handle_finalize(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(FINALIZE_UPGRADE)
+    async def _handle_finalize(self, call: ActionCall[ReasonArguments]) -> View:
         return await self.finalize(call.actor, call.arguments, within_s=call.within_s)
 
-    async def finalize(
-        self, actor: Actor, fields: operations.ReasonArguments, *, within_s: float
-    ) -> View:
+    async def finalize(self, actor: Actor, fields: ReasonArguments, *, within_s: float) -> View:
         """Enable the features of the new version. This cannot be undone."""
         waiting = self._blocking_nodes(RULES_VERSION)
         if waiting:

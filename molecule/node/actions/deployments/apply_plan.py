@@ -14,9 +14,9 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.records.listener import Listener
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.deployments import GET_VERSION, PLAN_APPLY, ApplyArguments
 from molecule.node.access import attachments, visibility
 from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions.deployments import missing_credentials, site_send_warnings, undeploy
@@ -61,8 +61,8 @@ class ApplyPlanner:
         self._sources = sources
         self._state = state
 
-    @handles_action(operations.PLAN_APPLY)
-    async def _handle_plan(self, call: ActionCall[operations.ApplyArguments]) -> View:
+    @handles_action(PLAN_APPLY)
+    async def _handle_plan(self, call: ActionCall[ApplyArguments]) -> View:
         settings_only = bool(call.arguments.get("settings_only"))
         prune = bool(call.arguments.get("prune"))
         single = await self._deployer.single_process(call)
@@ -98,7 +98,7 @@ class ApplyPlanner:
         state = self._state()
         current_settings = await self._sources.settings(environment)
         changes = ApplyChanges(state, environment, current_settings, reply)
-        changes.require_processes(actor, operations.PLAN_APPLY.permission)
+        changes.require_processes(actor, PLAN_APPLY.permission)
         needs_approval = await self._gate.plan(_proposal(actor, environment, files, reply, pruned))
         own = {built.process for built in reply.versions}
         others = {deployment.process for deployment in state.deployed_in(environment)} - own
@@ -113,7 +113,7 @@ class ApplyPlanner:
             for built in reply.versions
         ]
         shows_diff = single is not None and policy.allows(
-            actor, operations.GET_VERSION.permission, Resource(environment, single.process)
+            actor, GET_VERSION.permission, Resource(environment, single.process)
         )
         return {
             "environment": environment,

@@ -18,7 +18,6 @@ from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import (
     Finding,
     InvalidInput,
@@ -30,6 +29,7 @@ from molecule.model.errors import (
 )
 from molecule.model.hybrid.methods import HUB
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.operations.deployments import APPLY, ApplyArguments
 from molecule.model.settings import site_overrides
 from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.access import apply_checks, attachments
@@ -87,8 +87,8 @@ class Deployer:
         self._ask_worker = ask_worker
         self._limits = limits
 
-    @handles_action(operations.APPLY)
-    async def _handle_apply(self, call: ActionCall[operations.ApplyArguments]) -> View:
+    @handles_action(APPLY)
+    async def _handle_apply(self, call: ActionCall[ApplyArguments]) -> View:
         result = await self.apply(
             call.actor,
             call.name,
@@ -103,9 +103,7 @@ class Deployer:
         await call.wait_until_visible()
         return result
 
-    async def single_process(
-        self, call: ActionCall[operations.ApplyArguments]
-    ) -> SingleProcess | None:
+    async def single_process(self, call: ActionCall[ApplyArguments]) -> SingleProcess | None:
         """Return the request's single process, or None if it applies a whole repository."""
         return await single_process.of_call(call, self._state(), self._deployed)
 
@@ -443,7 +441,7 @@ class Deployer:
         state = self._state()
         for built in self._activation_order(environment, reply.versions):
             name = ProcessName(built.process)
-            if not policy.allows(actor, operations.APPLY.permission, Resource(environment, name)):
+            if not policy.allows(actor, APPLY.permission, Resource(environment, name)):
                 continue  # It is unchanged, and activating it could undo a concurrent deployment.
             if (
                 settings_only

@@ -17,9 +17,15 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.deployments import (
+    PROMOTE,
+    ROLL_BACK,
+    ActivationArguments,
+    PromoteArguments,
+    RollbackArguments,
+)
 from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.access import attachments, version_checks
 from molecule.node.actions import change_reason
@@ -77,8 +83,8 @@ class VersionActions:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.PROMOTE)
-    async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
+    @handles_action(PROMOTE)
+    async def _handle_promote(self, call: ActionCall[PromoteArguments]) -> View:
         result = await self.promote(
             call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
         )
@@ -89,7 +95,7 @@ class VersionActions:
         self,
         actor: Actor,
         process: str,
-        fields: operations.PromoteArguments,
+        fields: PromoteArguments,
         *,
         within_s: float,
         files: Mapping[str, bytes] | None = None,
@@ -134,8 +140,8 @@ class VersionActions:
             )
         return await self._activate(actor, activation, fit, within_s=within_s)
 
-    @handles_action(operations.ROLL_BACK)
-    async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
+    @handles_action(ROLL_BACK)
+    async def _handle_roll_back(self, call: ActionCall[RollbackArguments]) -> View:
         result = await self.roll_back(
             call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
         )
@@ -146,7 +152,7 @@ class VersionActions:
         self,
         actor: Actor,
         process: str,
-        fields: operations.RollbackArguments,
+        fields: RollbackArguments,
         *,
         within_s: float,
         files: Mapping[str, bytes] | None = None,
@@ -268,9 +274,7 @@ class VersionActions:
         ]
 
 
-def _check_expected_version(
-    activation: _Activation, fields: operations.ActivationArguments
-) -> None:
+def _check_expected_version(activation: _Activation, fields: ActivationArguments) -> None:
     """Raise `Conflict` if the caller expected a different version to be active."""
     expected = str(fields.get("instead_of") or "")
     active = activation.active.version if activation.active else ""

@@ -7,9 +7,9 @@ from molecule.access import policy
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
-from molecule.model.access_operations import promotions
 from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
-from molecule.model.operations import ReasonArguments
+from molecule.model.operations import promotions
+from molecule.model.operations.base import ReasonArguments
 from molecule.node.access import change_sets, promotion_rules
 from molecule.node.access.change_sets import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason

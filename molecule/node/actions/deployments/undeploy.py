@@ -7,9 +7,13 @@ from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import Conflict
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.processes import (
+    DELETE_PROCESS,
+    PLAN_DELETE_PROCESS,
+    ProcessArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
@@ -38,12 +42,12 @@ class ProcessDeleter:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.PLAN_DELETE_PROCESS)
-    async def _handle_plan(self, call: ActionCall[operations.ProcessArguments]) -> View:
+    @handles_action(PLAN_DELETE_PROCESS)
+    async def _handle_plan(self, call: ActionCall[ProcessArguments]) -> View:
         return deletion_view(self._state(), await self._check(call))
 
-    @handles_action(operations.DELETE_PROCESS)
-    async def _handle_delete(self, call: ActionCall[operations.ProcessArguments]) -> View:
+    @handles_action(DELETE_PROCESS)
+    async def _handle_delete(self, call: ActionCall[ProcessArguments]) -> View:
         deployment = await self._check(call)
         view = deletion_view(self._state(), deployment)
         reason = change_reason.read(call.arguments, self._limits)
@@ -57,7 +61,7 @@ class ProcessDeleter:
         await call.wait_until_visible()
         return view
 
-    async def _check(self, call: ActionCall[operations.ProcessArguments]) -> Deployment:
+    async def _check(self, call: ActionCall[ProcessArguments]) -> Deployment:
         """Return the deployment to delete, or raise the reason why it cannot be deleted."""
         state = self._state()
         environment = str(call.arguments.get("environment", ""))

@@ -11,10 +11,11 @@ from molecule.access.policy import Actor
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
-from molecule.model import instants, operations
+from molecule.model import instants
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, Unavailable
 from molecule.model.naming import approval_ids
+from molecule.model.operations.executions import DECIDE_APPROVAL, DecisionArguments
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.approvers import check_approver
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -34,12 +35,12 @@ class ApprovalActions:
         self._reads = reads
         self._limits = limits
 
-    @handles_action(operations.DECIDE_APPROVAL)
-    async def _handle_decide(self, call: ActionCall[operations.DecisionArguments]) -> View:
+    @handles_action(DECIDE_APPROVAL)
+    async def _handle_decide(self, call: ActionCall[DecisionArguments]) -> View:
         return await self.decide(call.actor, call.name, call.arguments, within_s=call.within_s)
 
     async def decide(
-        self, actor: Actor, name: str, fields: operations.DecisionArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: DecisionArguments, *, within_s: float
     ) -> dict[str, Any]:
         """Record the decision. Repeating it as the same actor changes nothing.
 

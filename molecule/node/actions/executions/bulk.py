@@ -10,8 +10,14 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.dead_letters import (
+    GET_BULK_ACTION,
+    START_BULK_ACTION,
+    STOP_BULK_ACTION,
+    BulkArguments,
+)
 from molecule.model.runtime import bulk_actions
 from molecule.node.access import version_checks
 from molecule.node.access.authorizer import BULK_PERMISSIONS
@@ -44,15 +50,15 @@ class BulkActions:
         self._limits = limits
         self._now_ms = now_ms
 
-    @handles_action(operations.START_BULK_ACTION)
-    async def _handle_start(self, call: ActionCall[operations.BulkArguments]) -> View:
+    @handles_action(START_BULK_ACTION)
+    async def _handle_start(self, call: ActionCall[BulkArguments]) -> View:
         bulk_id, planned = await self.start(call.actor, call.arguments, within_s=call.within_s)
         if not bulk_id:
             return planned
-        return await call.read_back(operations.GET_BULK_ACTION, bulk_id)
+        return await call.read_back(GET_BULK_ACTION, bulk_id)
 
     async def start(
-        self, actor: Actor, fields: operations.BulkArguments, *, within_s: float
+        self, actor: Actor, fields: BulkArguments, *, within_s: float
     ) -> tuple[str, Mapping[str, Any]]:
         """Commit a bulk action with its items, and return its id and plan.
 
@@ -102,13 +108,13 @@ class BulkActions:
         await self._propose(c.Command(version=1, begin_bulk=command), name, within_s)
         return name, planned
 
-    @handles_action(operations.STOP_BULK_ACTION)
-    async def _handle_stop(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(STOP_BULK_ACTION)
+    async def _handle_stop(self, call: ActionCall[ReasonArguments]) -> View:
         await self.stop(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_BULK_ACTION, call.name)
+        return await call.read_back(GET_BULK_ACTION, call.name)
 
     async def stop(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Stop a bulk action. Items that were already processed are not undone."""
         command = c.StopBulk(

@@ -22,9 +22,10 @@ from molecule.cluster.rules.scheduling import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.records.operator_controls import BulkAction
-from molecule.model import operations
 from molecule.model.errors import MoleculeError, StorageFull, WitnessNode
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.dead_letters import RedriveArguments
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
 from molecule.node.actions.executions.execution_retry import RetryBuilder
 from molecule.node.clocks import aligned_timers
@@ -200,13 +201,11 @@ class BulkRunner:
                     submit_execution=await self._submitter.prepare_command(actor, filled)
                 )
             case "discard":
-                reason = operations.ReasonArguments(reason=bulk_action.reason)
+                reason = ReasonArguments(reason=bulk_action.reason)
                 discard = await self._dead_letters.discard_command(actor, item, reason)
                 return c.Command(discard_letter=discard)
             case "redrive":
-                fields = cast(
-                    "operations.RedriveArguments", {**options, "reason": bulk_action.reason}
-                )
+                fields = cast("RedriveArguments", {**options, "reason": bulk_action.reason})
                 redrive = await self._dead_letters.redrive_command(actor, item, fields)
                 return c.Command(submit_execution=redrive)
             case _:

@@ -12,8 +12,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS
+from molecule.model.operations.executions import LIST_EXECUTIONS
 from molecule.model.runtime import bulk_actions
 from molecule.node.operation_handlers import Read, View
 
@@ -88,7 +89,7 @@ async def select_items(
         "state": "open" if is_for_dead_letters else _state_filter(action, filters.get("state", ""))
     }
     query |= {"limit": str(page_size)}
-    search = operations.LIST_DEAD_LETTERS if is_for_dead_letters else operations.LIST_EXECUTIONS
+    search = LIST_DEAD_LETTERS if is_for_dead_letters else LIST_EXECUTIONS
     selection, scanned = Selection(), 0
     while True:
         page = await read(search, "", query)

@@ -19,7 +19,6 @@ from molecule.cluster.rules.executions import dead_letter_resolution, event_reru
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
@@ -31,6 +30,14 @@ from molecule.model.errors import (
     Unavailable,
     WrongState,
 )
+from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.dead_letters import (
+    DISCARD_DEAD_LETTER,
+    GET_DEAD_LETTER,
+    REDRIVE_DEAD_LETTER,
+    RedriveArguments,
+)
+from molecule.model.operations.executions import GET_EXECUTION
 from molecule.node.access import version_checks
 from molecule.node.actions import change_reason
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -78,13 +85,13 @@ class DeadLetterActions:
         self._ask_worker = ask_worker
         self._limits = limits
 
-    @handles_action(operations.DISCARD_DEAD_LETTER)
-    async def _handle_discard(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(DISCARD_DEAD_LETTER)
+    async def _handle_discard(self, call: ActionCall[ReasonArguments]) -> View:
         await self.discard(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_DEAD_LETTER, call.name)
+        return await call.read_back(GET_DEAD_LETTER, call.name)
 
     async def discard(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Discard a dead letter so that it is never processed. This is idempotent."""
         discard = await self.discard_command(actor, name, fields)
@@ -93,7 +100,7 @@ class DeadLetterActions:
         rejections.require_applied(result, letter=name, execution=discard.letter.execution)
 
     async def discard_command(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments
+        self, actor: Actor, name: str, fields: ReasonArguments
     ) -> c.DiscardLetter:
         """Build the command that discards a dead letter."""
         reason = change_reason.read(fields, self._limits)
@@ -103,20 +110,20 @@ class DeadLetterActions:
             reason=reason,
         )
 
-    @handles_action(operations.REDRIVE_DEAD_LETTER)
-    async def _handle_redrive(self, call: ActionCall[operations.RedriveArguments]) -> View:
+    @handles_action(REDRIVE_DEAD_LETTER)
+    async def _handle_redrive(self, call: ActionCall[RedriveArguments]) -> View:
         if version := call.arguments.get("version"):
             row = await self._reads.dead_letters.row(call.name)
             target = Resource(row.environment, row.process)
             version_checks.require_version_choice(call.actor, self._state(), target, version)
         if call.arguments.get("plan"):
             planned = await self.plan(call.name, call.arguments)
-            return {**await call.read(operations.GET_DEAD_LETTER, call.name, {}), "plan": planned}
+            return {**await call.read(GET_DEAD_LETTER, call.name, {}), "plan": planned}
         await self.redrive(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_DEAD_LETTER, call.name)
+        return await call.read_back(GET_DEAD_LETTER, call.name)
 
     async def redrive(
-        self, actor: Actor, name: str, fields: operations.RedriveArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: RedriveArguments, *, within_s: float
     ) -> None:
         """Submit an execution that resumes the dead letter's document where it stopped.
 
@@ -134,7 +141,7 @@ class DeadLetterActions:
             raise result.refusal
 
     async def redrive_command(
-        self, actor: Actor, name: str, fields: operations.RedriveArguments
+        self, actor: Actor, name: str, fields: RedriveArguments
     ) -> c.SubmitExecution:
         """Build the command that submits a dead letter's document as a new execution.
 
@@ -160,7 +167,7 @@ class DeadLetterActions:
                 command.input.refers_to.extend(parts)
         return command
 
-    async def plan(self, name: str, fields: operations.RedriveArguments) -> Mapping[str, Any]:
+    async def plan(self, name: str, fields: RedriveArguments) -> Mapping[str, Any]:
         """Return where a redrive would resume, or why it would be rejected. Changes nothing."""
         row = await self._reads.dead_letters.row(name)
         command = c.SubmitExecution(redrive=c.Redrive(letter=self._ref(name, row)))
@@ -180,9 +187,7 @@ class DeadLetterActions:
             "begins_at": command.begins_at or BEGINNING,
         }
 
-    async def _content(
-        self, name: str, row: DeadLetterRow, fields: operations.RedriveArguments
-    ) -> bytes:
+    async def _content(self, name: str, row: DeadLetterRow, fields: RedriveArguments) -> bytes:
         """Return the failed document, with its value replaced if the operator edited it.
 
         The document keeps its id and properties.
@@ -205,7 +210,7 @@ class DeadLetterActions:
         command: c.SubmitExecution,
         name: str,
         row: DeadLetterRow,
-        fields: operations.RedriveArguments,
+        fields: RedriveArguments,
     ) -> None:
         """Fill in the version and starting step of a redrive command.
 
@@ -213,7 +218,7 @@ class DeadLetterActions:
         from the execution that failed.
         """
         try:
-            original = await self._reads.read(operations.GET_EXECUTION, row.execution, {})
+            original = await self._reads.read(GET_EXECUTION, row.execution, {})
         except NotFound as error:
             raise Purged(
                 f"dead letter {name} cannot be redriven because its execution "
@@ -295,7 +300,7 @@ class DeadLetterActions:
 _ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
 
 
-def _digest(content: bytes, fields: operations.RedriveArguments) -> str:
+def _digest(content: bytes, fields: RedriveArguments) -> str:
     """Return a digest of the request, so that a different redrive is detected as a conflict."""
     options = [str(fields.get(name) or "") for name in ("from", "version")]
     return hashlib.sha256("\0".join([*options, ""]).encode() + content).hexdigest()

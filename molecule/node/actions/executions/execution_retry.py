@@ -10,10 +10,10 @@ from collections.abc import Iterable
 from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.model import operations
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming import part_ids
+from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE
 from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.node.documents.payload_store import PayloadStore
@@ -48,7 +48,7 @@ class RetryBuilder:
                 f"{request.retry_of} is a child execution: retry its parent {parent}, which "
                 "retries all its children"
             )
-        original = await self._reads.read(operations.GET_EXECUTION, request.retry_of, {})
+        original = await self._reads.read(GET_EXECUTION, request.retry_of, {})
         if original["state"] not in {state.value for state in TERMINAL}:
             raise WrongState(
                 f"execution {request.retry_of} is {original['state']}, and only a finished "
@@ -114,9 +114,7 @@ class RetryBuilder:
         cursor: str | None = ""
         while cursor is not None:
             try:
-                page = await self._reads.read(
-                    operations.GET_TIMELINE, execution, {"cursor": cursor}
-                )
+                page = await self._reads.read(GET_TIMELINE, execution, {"cursor": cursor})
             except (Purged, NotFound):
                 if may_undo:
                     raise Conflict(

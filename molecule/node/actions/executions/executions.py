@@ -5,8 +5,16 @@ from collections.abc import Callable, Sequence
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.executions import (
+    CANCEL_EXECUTION,
+    FAIL_EXECUTION,
+    GET_EXECUTION,
+    RELEASE_EXECUTION,
+    RESOLVE_EXECUTION,
+    ResolveArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
@@ -24,13 +32,13 @@ class ExecutionActions:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.CANCEL_EXECUTION, catch_up=CatchUp.SKIP)
-    async def _handle_cancel(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(CANCEL_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_cancel(self, call: ActionCall[ReasonArguments]) -> View:
         await self.cancel(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_EXECUTION, call.name)
+        return await call.read_back(GET_EXECUTION, call.name)
 
     async def cancel(
-        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, execution: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Cancel the execution. Raises `WrongState` if it has already finished in another state."""
         command = c.CancelExecution(
@@ -41,13 +49,13 @@ class ExecutionActions:
         envelope = c.Command(version=1, cancel_execution=command)
         await self._propose(envelope, execution, within_s, repeat_unknown=True)
 
-    @handles_action(operations.RELEASE_EXECUTION, catch_up=CatchUp.SKIP)
-    async def _handle_release(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(RELEASE_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_release(self, call: ActionCall[ReasonArguments]) -> View:
         await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_EXECUTION, call.name)
+        return await call.read_back(GET_EXECUTION, call.name)
 
     async def release(
-        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, execution: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Resume a quarantined or held execution and reset its crash count.
 
@@ -60,13 +68,13 @@ class ExecutionActions:
         )
         await self._propose(c.Command(version=1, release_parked=command), execution, within_s)
 
-    @handles_action(operations.FAIL_EXECUTION, catch_up=CatchUp.SKIP)
-    async def _handle_fail(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(FAIL_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_fail(self, call: ActionCall[ReasonArguments]) -> View:
         await self.fail(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_EXECUTION, call.name)
+        return await call.read_back(GET_EXECUTION, call.name)
 
     async def fail(
-        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, execution: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Fail a parked execution. Raises `WrongState` if it is not parked."""
         command = c.FailParked(
@@ -77,13 +85,13 @@ class ExecutionActions:
         await self._propose(c.Command(version=1, fail_parked=command), execution, within_s)
 
     # `all` refers to the in-doubt effects in this node's replica, so it must be current.
-    @handles_action(operations.RESOLVE_EXECUTION)
-    async def _handle_resolve(self, call: ActionCall[operations.ResolveArguments]) -> View:
+    @handles_action(RESOLVE_EXECUTION)
+    async def _handle_resolve(self, call: ActionCall[ResolveArguments]) -> View:
         await self.resolve(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_EXECUTION, call.name)
+        return await call.read_back(GET_EXECUTION, call.name)
 
     async def resolve(
-        self, actor: Actor, execution: str, fields: operations.ResolveArguments, *, within_s: float
+        self, actor: Actor, execution: str, fields: ResolveArguments, *, within_s: float
     ) -> None:
         """Record an operator's answers on whether an execution's in-doubt effects happened.
 
@@ -97,7 +105,7 @@ class ExecutionActions:
         )
         await self._propose(c.Command(version=1, resolve_effects=command), execution, within_s)
 
-    def _answers(self, execution: str, fields: operations.ResolveArguments) -> Sequence[c.Answer]:
+    def _answers(self, execution: str, fields: ResolveArguments) -> Sequence[c.Answer]:
         answer_for_all = fields.get("all")
         if answer_for_all:
             active = self._state().executions.get(ExecutionId(execution))

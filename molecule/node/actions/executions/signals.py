@@ -8,11 +8,11 @@ from typing import Any
 
 from molecule.access.policy import Actor
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.naming import approval_ids, completion_signals
 from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal_name
+from molecule.model.operations.executions import SEND_SIGNAL, SignalArguments
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
@@ -28,12 +28,12 @@ class SignalActions:
         self._payloads = payloads
         self._limits = limits
 
-    @handles_action(operations.SEND_SIGNAL, catch_up=CatchUp.SKIP)
-    async def _handle_send(self, call: ActionCall[operations.SignalArguments]) -> View:
+    @handles_action(SEND_SIGNAL, catch_up=CatchUp.SKIP)
+    async def _handle_send(self, call: ActionCall[SignalArguments]) -> View:
         return await self.send(call.actor, call.name, call.arguments, within_s=call.within_s)
 
     async def send(
-        self, actor: Actor, execution: str, fields: operations.SignalArguments, *, within_s: float
+        self, actor: Actor, execution: str, fields: SignalArguments, *, within_s: float
     ) -> dict[str, Any]:
         """Store a signal for an unfinished execution, once per idempotency key."""
         key, name = str(fields["key"]), str(fields["name"])

@@ -6,9 +6,16 @@ from typing import Any
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.operations.alerts import TEST_NOTIFICATION_ROUTE
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.connections import (
+    GET_CONNECTION,
+    OVERRIDE_CONNECTION,
+    TEST_CONNECTION,
+    OverrideArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.leader.connection_tests import ClusterConnectionTest
@@ -39,13 +46,13 @@ class ConnectionActions:
         self._forwarder = forwarder
         self._limits = limits
 
-    @handles_action(operations.OVERRIDE_CONNECTION, catch_up=CatchUp.SKIP)
-    async def _handle_set_override(self, call: ActionCall[operations.OverrideArguments]) -> View:
+    @handles_action(OVERRIDE_CONNECTION, catch_up=CatchUp.SKIP)
+    async def _handle_set_override(self, call: ActionCall[OverrideArguments]) -> View:
         await self.set_override(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_CONNECTION, call.name)
+        return await call.read_back(GET_CONNECTION, call.name)
 
     async def set_override(
-        self, actor: Actor, name: str, fields: operations.OverrideArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: OverrideArguments, *, within_s: float
     ) -> None:
         """Set an override on the connection `ENVIRONMENT/NAME`. This is idempotent."""
         environment, _, connection = name.partition("/")
@@ -62,8 +69,8 @@ class ConnectionActions:
         result = await self._forwarder.propose_with_retry([command], within_s=within_s)
         rejections.require_applied(result, connection=connection)
 
-    @handles_action(operations.TEST_CONNECTION)
-    async def _handle_test(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(TEST_CONNECTION)
+    async def _handle_test(self, call: ActionCall[NoArguments]) -> View:
         return await self.test(call.name)
 
     async def test(self, name: str) -> Mapping[str, Any]:
@@ -80,8 +87,8 @@ class ConnectionActions:
                 results.setdefault(node.id, _result_view(node.id, unreachable))
         return {"items": [results[node] for node in sorted(results)], "next": None}
 
-    @handles_action(operations.TEST_NOTIFICATION_ROUTE)
-    async def _handle_test_route(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(TEST_NOTIFICATION_ROUTE)
+    async def _handle_test_route(self, call: ActionCall[NoArguments]) -> View:
         return await self.test_route(call.actor, call.name)
 
     async def test_route(self, actor: Actor, name: str) -> Mapping[str, Any]:

@@ -20,9 +20,15 @@ from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
 from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, LimitExceeded, MoleculeError, NotFound
 from molecule.model.naming import credential_references
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.connections import (
+    DELETE_CREDENTIAL,
+    REWRAP_CREDENTIALS,
+    SET_CREDENTIAL,
+    CredentialArguments,
+)
 from molecule.node.access import attachments
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.backup.runner import BackupRunner
@@ -60,19 +66,19 @@ class CredentialActions:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.SET_CREDENTIAL)
-    async def _handle_set(self, call: ActionCall[operations.CredentialArguments]) -> View:
+    @handles_action(SET_CREDENTIAL)
+    async def _handle_set(self, call: ActionCall[CredentialArguments]) -> View:
         self._check_rules()
         name = parse_name(call.name)
         return await self._set(call.actor, name, call.arguments, within_s=call.within_s)
 
-    @handles_action(operations.DELETE_CREDENTIAL)
-    async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(DELETE_CREDENTIAL)
+    async def _handle_delete(self, call: ActionCall[NoArguments]) -> View:
         self._check_rules()
         return await self._delete(call.actor, parse_name(call.name), within_s=call.within_s)
 
-    @handles_action(operations.REWRAP_CREDENTIALS)
-    async def _handle_wrap(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(REWRAP_CREDENTIALS)
+    async def _handle_wrap(self, call: ActionCall[NoArguments]) -> View:
         """Rewrap the credentials of the named environment, or of all if the name is empty."""
         self._check_rules()
         view = await self._wrap(call.actor, call.name, within_s=call.within_s)
@@ -99,7 +105,7 @@ class CredentialActions:
         self,
         actor: Actor,
         name: CredentialName,
-        fields: operations.CredentialArguments,
+        fields: CredentialArguments,
         *,
         within_s: float,
     ) -> View:
@@ -237,7 +243,7 @@ def _require_not_local(state: ClusterState, actor: Actor, name: CredentialName) 
         )
 
 
-def read_value(fields: operations.CredentialArguments, limits: Limits) -> str:
+def read_value(fields: CredentialArguments, limits: Limits) -> str:
     """Return the request's value. Raises `LimitExceeded`."""
     value, allowed = str(fields["value"]), limits.credential_bytes_max
     if (size_bytes := len(value.encode())) > allowed:
@@ -258,9 +264,7 @@ def parse_name(text: str) -> CredentialName:
     return CredentialName(environment, name)
 
 
-def check_precondition(
-    name: CredentialName, fields: operations.CredentialArguments, *, exists: bool
-) -> None:
+def check_precondition(name: CredentialName, fields: CredentialArguments, *, exists: bool) -> None:
     """Raise unless the request's `if` condition holds."""
     condition = fields.get("if", "always")
     if condition == "present" and not exists:

@@ -11,9 +11,21 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown
 from molecule.model.naming.ids import GroupId, ProcessName
+from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.cluster import GET_CLUSTER, SET_MAINTENANCE, MaintenanceArguments
+from molecule.model.operations.tables_queues_triggers import (
+    FIRE_TRIGGER,
+    GET_TRIGGER,
+    PAUSE_QUEUE,
+    PAUSE_TRIGGER,
+    PURGE_QUEUE,
+    RESUME_QUEUE,
+    RESUME_TRIGGER,
+    REWIND_TRIGGER,
+    RewindArguments,
+)
 from molecule.model.runtime import trigger_offsets
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -43,28 +55,28 @@ class OperatorControls:
         self._limits = limits
         self._now_ms = now_ms
 
-    @handles_action(operations.PAUSE_TRIGGER)
-    async def _handle_pause_trigger(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(PAUSE_TRIGGER)
+    async def _handle_pause_trigger(self, call: ActionCall[ReasonArguments]) -> View:
         await self.pause_trigger(
             call.actor, call.name, call.arguments, paused=True, within_s=call.within_s
         )
-        return await call.read_back(operations.GET_TRIGGER, call.name)
+        return await call.read_back(GET_TRIGGER, call.name)
 
-    @handles_action(operations.RESUME_TRIGGER)
-    async def _handle_resume_trigger(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(RESUME_TRIGGER)
+    async def _handle_resume_trigger(self, call: ActionCall[ReasonArguments]) -> View:
         await self.pause_trigger(
             call.actor, call.name, call.arguments, paused=False, within_s=call.within_s
         )
         if not self.has_trigger(call.name):
             environment, _, process = call.name.partition("/")
             return {"environment": environment, "process": process, "state": "off", "paused": False}
-        return await call.read_back(operations.GET_TRIGGER, call.name)
+        return await call.read_back(GET_TRIGGER, call.name)
 
     async def pause_trigger(
         self,
         actor: Actor,
         name: str,
-        fields: operations.ReasonArguments,
+        fields: ReasonArguments,
         *,
         paused: bool,
         within_s: float,
@@ -90,13 +102,13 @@ class OperatorControls:
         version = state.versions[deployment.process, deployment.version]
         return version.has_trigger or version.listener is not None
 
-    @handles_action(operations.FIRE_TRIGGER)
-    async def _handle_fire(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(FIRE_TRIGGER)
+    async def _handle_fire(self, call: ActionCall[ReasonArguments]) -> View:
         await self.fire(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_TRIGGER, call.name)
+        return await call.read_back(GET_TRIGGER, call.name)
 
     async def fire(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: ReasonArguments, *, within_s: float
     ) -> None:
         """Fire a schedule once now, without changing its regular times."""
         environment, _, process = name.partition("/")
@@ -108,13 +120,13 @@ class OperatorControls:
         command = c.Command(version=1, order_trigger=body)
         await self._propose(command, within_s, repeat_unknown=False, process=process)
 
-    @handles_action(operations.REWIND_TRIGGER)
-    async def _handle_rewind(self, call: ActionCall[operations.RewindArguments]) -> View:
+    @handles_action(REWIND_TRIGGER)
+    async def _handle_rewind(self, call: ActionCall[RewindArguments]) -> View:
         await self.rewind(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_TRIGGER, call.name)
+        return await call.read_back(GET_TRIGGER, call.name)
 
     async def rewind(
-        self, actor: Actor, name: str, fields: operations.RewindArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: RewindArguments, *, within_s: float
     ) -> None:
         """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
         environment, _, process = name.partition("/")
@@ -132,10 +144,10 @@ class OperatorControls:
         command = c.Command(version=1, order_trigger=body)
         await self._propose(command, within_s, repeat_unknown=False, process=process)
 
-    @handles_action(operations.PAUSE_QUEUE)
-    @handles_action(operations.RESUME_QUEUE)
-    async def _handle_pause_queue(self, call: ActionCall[operations.ReasonArguments]) -> View:
-        paused = call.operation is operations.PAUSE_QUEUE
+    @handles_action(PAUSE_QUEUE)
+    @handles_action(RESUME_QUEUE)
+    async def _handle_pause_queue(self, call: ActionCall[ReasonArguments]) -> View:
+        paused = call.operation is PAUSE_QUEUE
         await self.pause_queue(
             call.actor, call.name, call.arguments, paused=paused, within_s=call.within_s
         )
@@ -146,7 +158,7 @@ class OperatorControls:
         self,
         actor: Actor,
         name: str,
-        fields: operations.ReasonArguments,
+        fields: ReasonArguments,
         *,
         paused: bool,
         within_s: float,
@@ -164,12 +176,12 @@ class OperatorControls:
             c.Command(version=1, pause_queue=body), within_s, environment=environment
         )
 
-    @handles_action(operations.PURGE_QUEUE)
-    async def _handle_purge_queue(self, call: ActionCall[operations.ReasonArguments]) -> View:
+    @handles_action(PURGE_QUEUE)
+    async def _handle_purge_queue(self, call: ActionCall[ReasonArguments]) -> View:
         return await self.purge_queue(call.actor, call.name, call.arguments, within_s=call.within_s)
 
     async def purge_queue(
-        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+        self, actor: Actor, name: str, fields: ReasonArguments, *, within_s: float
     ) -> Mapping[str, Any]:
         """Remove the unclaimed items that are in a queue now, and return how many were removed.
 
@@ -198,15 +210,13 @@ class OperatorControls:
             if not outcome.facts.get("left"):
                 return {"environment": environment, "queue": queue, "removed": removed}
 
-    @handles_action(operations.SET_MAINTENANCE)
-    async def _handle_set_maintenance(
-        self, call: ActionCall[operations.MaintenanceArguments]
-    ) -> View:
+    @handles_action(SET_MAINTENANCE)
+    async def _handle_set_maintenance(self, call: ActionCall[MaintenanceArguments]) -> View:
         await self.set_maintenance(call.actor, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_CLUSTER, "")
+        return await call.read_back(GET_CLUSTER, "")
 
     async def set_maintenance(
-        self, actor: Actor, fields: operations.MaintenanceArguments, *, within_s: float
+        self, actor: Actor, fields: MaintenanceArguments, *, within_s: float
     ) -> None:
         """Enter maintenance mode, or leave it if `mode` is `off`.
 
@@ -222,7 +232,7 @@ class OperatorControls:
         await self._propose(c.Command(version=1, set_maintenance=body), within_s)
 
     def _trigger_command(
-        self, actor: Actor, name: str, kind: str, fields: operations.ReasonArguments
+        self, actor: Actor, name: str, kind: str, fields: ReasonArguments
     ) -> c.OrderTrigger:
         environment, _, process = name.partition("/")
         return c.OrderTrigger(

@@ -5,9 +5,9 @@ from typing import Any, Final, cast
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import outbound_views
-from molecule.model.access_operations import outbound
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
-from molecule.model.operations import NoArguments
+from molecule.model.operations import outbound
+from molecule.model.operations.base import NoArguments
 from molecule.model.settings.outbound_list import RECORD_KIND, Destination, OutboundList
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

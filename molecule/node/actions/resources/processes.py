@@ -7,8 +7,20 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.processes import (
+    FREEZE_PROCESS,
+    GET_PROCESS,
+    PAUSE_PROCESS,
+    RESUME_PROCESS,
+    SET_LOG_LEVEL,
+    SETTLE_KEY,
+    STOP_PROCESS,
+    LogLevelArguments,
+    PauseArguments,
+    ProcessArguments,
+    SettleKeyArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
@@ -35,21 +47,21 @@ class ProcessActions:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.PAUSE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
-    @handles_action(operations.FREEZE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
-    @handles_action(operations.STOP_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
-    @handles_action(operations.RESUME_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
-    async def _handle_pause(self, call: ActionCall[operations.PauseArguments]) -> View:
+    @handles_action(PAUSE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(FREEZE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(STOP_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(RESUME_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_pause(self, call: ActionCall[PauseArguments]) -> View:
         await self.pause(
             call.actor, call.name, call.arguments, how=call.operation.name, within_s=call.within_s
         )
-        return await call.read_back(operations.GET_PROCESS, call.name)
+        return await call.read_back(GET_PROCESS, call.name)
 
     async def pause(
         self,
         actor: Actor,
         process: str,
-        fields: operations.PauseArguments,
+        fields: PauseArguments,
         *,
         how: str,
         within_s: float,
@@ -76,13 +88,13 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, pause_process=command), process, within_s)
 
-    @handles_action(operations.SET_LOG_LEVEL, catch_up=CatchUp.IF_POSSIBLE)
-    async def _handle_set_log_level(self, call: ActionCall[operations.LogLevelArguments]) -> View:
+    @handles_action(SET_LOG_LEVEL, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_set_log_level(self, call: ActionCall[LogLevelArguments]) -> View:
         await self.set_log_level(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_PROCESS, call.name)
+        return await call.read_back(GET_PROCESS, call.name)
 
     async def set_log_level(
-        self, actor: Actor, process: str, fields: operations.LogLevelArguments, *, within_s: float
+        self, actor: Actor, process: str, fields: LogLevelArguments, *, within_s: float
     ) -> None:
         """Temporarily change the log level that workers use for a process."""
         level = str(fields.get("level", ""))
@@ -96,13 +108,13 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, set_log_level=command), process, within_s)
 
-    @handles_action(operations.SETTLE_KEY, catch_up=CatchUp.IF_POSSIBLE)
-    async def _handle_settle_key(self, call: ActionCall[operations.SettleKeyArguments]) -> View:
+    @handles_action(SETTLE_KEY, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_settle_key(self, call: ActionCall[SettleKeyArguments]) -> View:
         await self.settle_key(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_PROCESS, call.name)
+        return await call.read_back(GET_PROCESS, call.name)
 
     async def settle_key(
-        self, actor: Actor, process: str, fields: operations.SettleKeyArguments, *, within_s: float
+        self, actor: Actor, process: str, fields: SettleKeyArguments, *, within_s: float
     ) -> None:
         """Release a concurrency key that dead letters block, so that its executions run."""
         command = c.SettleKey(
@@ -113,7 +125,7 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, settle_key=command), process, within_s)
 
-    def _environment(self, process: str, fields: operations.ProcessArguments) -> str:
+    def _environment(self, process: str, fields: ProcessArguments) -> str:
         environment = str(fields.get("environment", ""))
         # The remaining executions of a deleted process can still be paused and resumed.
         name = ProcessName(process)

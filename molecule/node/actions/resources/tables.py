@@ -10,9 +10,15 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.records.key_table import TableName
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.tables_queues_triggers import (
+    DELETE_ROW,
+    GET_ROW,
+    PUT_ROW,
+    RowArguments,
+)
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, wire_conversion
@@ -36,14 +42,12 @@ class TableActions:
         self._state = state
         self._limits = limits
 
-    @handles_action(operations.PUT_ROW, catch_up=CatchUp.SKIP)
-    async def _handle_put(self, call: ActionCall[operations.RowArguments]) -> View:
+    @handles_action(PUT_ROW, catch_up=CatchUp.SKIP)
+    async def _handle_put(self, call: ActionCall[RowArguments]) -> View:
         await self.put(call.actor, call.name, call.arguments, within_s=call.within_s)
-        return await call.read_back(operations.GET_ROW, call.name, must_catch_up=True)
+        return await call.read_back(GET_ROW, call.name, must_catch_up=True)
 
-    async def put(
-        self, actor: Actor, name: str, fields: operations.RowArguments, *, within_s: float
-    ) -> None:
+    async def put(self, actor: Actor, name: str, fields: RowArguments, *, within_s: float) -> None:
         """Write a row. Raises `Conflict` if the `if` condition does not hold.
 
         `OutcomeUnknown` is passed to the caller without a retry.
@@ -92,11 +96,11 @@ class TableActions:
             return text
         return row.value
 
-    @handles_action(operations.DELETE_ROW, catch_up=CatchUp.SKIP)
-    async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(DELETE_ROW, catch_up=CatchUp.SKIP)
+    async def _handle_delete(self, call: ActionCall[NoArguments]) -> View:
         # Authorize before reading, so that an unauthorized caller learns nothing about the row.
         await call.barrier.catch_up()
-        deleted_row = await call.read(operations.GET_ROW, call.name, {})
+        deleted_row = await call.read(GET_ROW, call.name, {})
         await self.delete(call.actor, call.name, within_s=call.within_s)
         return deleted_row
 

@@ -7,10 +7,17 @@ from typing import Final
 
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.hybrid import deployment
-from molecule.model.hybrid.deployment import AttachArguments, RolloutQuery
+from molecule.model.hybrid.deployment import RolloutQuery
 from molecule.model.hybrid.methods import HUB
 from molecule.model.naming import site_addresses
-from molecule.model.operations import NoArguments
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.site_deployment import (
+    ATTACH_ENVIRONMENT,
+    DETACH_ENVIRONMENT,
+    GET_ROLLOUT,
+    RESUME_ROLLOUT,
+    AttachArguments,
+)
 from molecule.node.access.attachments import ATTACHMENTS, SITES_ONLY, Attachment
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import deploy
@@ -31,7 +38,7 @@ class DeploymentActions:
     def __init__(self, context: HybridContext) -> None:
         self._context, self._records = context, context.records
 
-    @handles_action(deployment.ATTACH_ENVIRONMENT)
+    @handles_action(ATTACH_ENVIRONMENT)
     async def _attach(self, call: ActionCall[AttachArguments]) -> View:
         self._require_hub()
         environment, sites = call.name, self._records.all(SITES)
@@ -61,7 +68,7 @@ class DeploymentActions:
         packages = [await sources.package(version) for version in active]
         await deploy.check_shared_settings(sources, packages, await sources.settings(environment))
 
-    @handles_action(deployment.DETACH_ENVIRONMENT)
+    @handles_action(DETACH_ENVIRONMENT)
     async def _detach(self, call: ActionCall[NoArguments]) -> View:
         environment, attachment = call.name, self._require_attachment(call.name)
         changes = [ATTACHMENTS.delete(environment), ROLLOUTS.delete(environment)]
@@ -77,13 +84,13 @@ class DeploymentActions:
             "warnings": [],
         }
 
-    @handles_read(deployment.GET_ROLLOUT)
+    @handles_read(GET_ROLLOUT)
     async def _get_rollout(self, environment: str, _query: Mapping[str, str]) -> View:
         self._require_hub()
         query = RolloutQuery(environment=environment)
         return (await self._context.calls.call_leader(deployment.READ_ROLLOUT, query)).view
 
-    @handles_action(deployment.RESUME_ROLLOUT)
+    @handles_action(RESUME_ROLLOUT)
     async def _resume(self, call: ActionCall[NoArguments]) -> View:
         environment, state = call.name, self._context.state()
         self._require_attachment(environment)
@@ -97,7 +104,7 @@ class DeploymentActions:
         version = self._records.version(ROLLOUTS, environment)
         change = ROLLOUTS.put(environment, stages.resume(rollout), expected=version)
         await commit(self._context, change, by=call.actor)
-        return await call.read_back(deployment.GET_ROLLOUT, environment)
+        return await call.read_back(GET_ROLLOUT, environment)
 
     def _require_hub(self) -> None:
         if self._context.config.hub is None:

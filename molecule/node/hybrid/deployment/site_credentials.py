@@ -13,10 +13,11 @@ from typing import Final
 
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.records.credential import CredentialName
-from molecule.model import operations
 from molecule.model.errors import Conflict, CredentialUnavailable, NotFound, Unavailable
-from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import CredentialRequest, CredentialStamp
+from molecule.model.operations.base import NoArguments
+from molecule.model.operations.connections import CredentialArguments
+from molecule.model.operations.site_deployment import DELETE_SITE_CREDENTIAL, SET_SITE_CREDENTIAL
 from molecule.node.access.record_store import RecordKind
 from molecule.node.actions.resources import credentials
 from molecule.node.hybrid.feature import HybridContext
@@ -78,8 +79,8 @@ class SiteCredentialActions:
     def __init__(self, context: HybridContext) -> None:
         self._context = context
 
-    @handles_action(deployment.SET_SITE_CREDENTIAL)
-    async def _set(self, call: ActionCall[operations.CredentialArguments]) -> View:
+    @handles_action(SET_SITE_CREDENTIAL)
+    async def _set(self, call: ActionCall[CredentialArguments]) -> View:
         context, (name, site) = self._context, _parse(call.name)
         value = credentials.read_value(call.arguments, context.config.limits)
         encrypted, public_key = _encrypt(context, site, name, value)
@@ -91,8 +92,8 @@ class SiteCredentialActions:
         await commit(context, change, by=call.actor)
         return {"environment": name.environment, "credential": name.name, "site": site}
 
-    @handles_action(deployment.DELETE_SITE_CREDENTIAL)
-    async def _delete(self, call: ActionCall[operations.NoArguments]) -> View:
+    @handles_action(DELETE_SITE_CREDENTIAL)
+    async def _delete(self, call: ActionCall[NoArguments]) -> View:
         name, site = _parse(call.name)
         if not self._context.records.version(_SITE_CREDENTIALS, call.name):
             raise NotFound(

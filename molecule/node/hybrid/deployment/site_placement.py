@@ -14,7 +14,6 @@ import structlog
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
-from molecule.model import operations
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import ReachReply, ReachRequest, Verdict
@@ -22,6 +21,7 @@ from molecule.model.network import placement_advice
 from molecule.model.network.dependencies import Endpoint
 from molecule.model.network.placement_advice import Location, Placement
 from molecule.model.network.probes import ProbeResult
+from molecule.model.operations.connections import TEST_CONNECTION
 from molecule.model.settings import site_overrides
 from molecule.node.access import promotion_rules
 from molecule.node.hybrid.deployment import site_policy
@@ -81,7 +81,7 @@ class SitePlacement:
         except MoleculeError as error:
             _log.info("placement_advice_skipped", reason=error.message)
             return []
-        permission = operations.TEST_CONNECTION.permission
+        permission = TEST_CONNECTION.permission
         may_probe = policy.allows(actor, permission, Resource(environment, ""))
         answers = await asyncio.gather(
             *(self._ask(site, environment, needs[site], may_probe=may_probe) for site in sites)

@@ -15,7 +15,6 @@ from molecule.access.grants import Right
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.records.credential import CredentialName
 from molecule.definition.resources import environment_export
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, LinkDown, MoleculeError
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import (
@@ -29,6 +28,14 @@ from molecule.model.hybrid.deployment import (
     SyncRequest,
     Wanted,
 )
+from molecule.model.operations.base import USE_CONNECTION, NoArguments
+from molecule.model.operations.connections import (
+    DELETE_CREDENTIAL,
+    SET_CREDENTIAL,
+    CredentialArguments,
+)
+from molecule.model.operations.deployments import APPLY, ApplyArguments
+from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import attachments
 from molecule.node.access.record_store import RecordKind
@@ -40,11 +47,11 @@ from molecule.node.hybrid.link.commits import commit
 from molecule.storage.row_types import HistoryQuery
 
 _PERMISSIONS: Final = (
-    operations.APPLY.permission,
-    operations.DELETE_PROCESS.permission,
-    operations.USE_CONNECTION,
-    operations.SET_CREDENTIAL.permission,
-    operations.DELETE_CREDENTIAL.permission,
+    APPLY.permission,
+    DELETE_PROCESS.permission,
+    USE_CONNECTION,
+    SET_CREDENTIAL.permission,
+    DELETE_CREDENTIAL.permission,
 )
 
 
@@ -175,9 +182,7 @@ class SiteReceiver:
             is_obsolete = name.environment == environment and name.name not in wanted.credentials
             if is_obsolete and attachments.is_from_hub(credential.actor):
                 path = "/".join(name)
-                await context.api.act(
-                    actor, operations.DELETE_CREDENTIAL, path, operations.NoArguments()
-                )
+                await context.api.act(actor, DELETE_CREDENTIAL, path, NoArguments())
                 await commit(context, _DELIVERIES.delete(path), by=actor)
 
     def _change_refusal(self, environment: str) -> Problem | None:
@@ -192,9 +197,9 @@ class SiteReceiver:
                 return ChangeReply(problem=refusal)
             await self._context.api.act(
                 _actor(request.actor, environment),
-                operations.APPLY,
+                APPLY,
                 environment,
-                operations.ApplyArguments(prune=True, folders=request.folders),
+                ApplyArguments(prune=True, folders=request.folders),
                 files=files,
             )
         except MoleculeError as error:
@@ -208,8 +213,8 @@ class SiteReceiver:
         actor = _actor(request.actor, request.environment)
         try:
             value = await site_credentials.decrypt(context, request)
-            fields = operations.CredentialArguments(value=value)
-            stored = await context.api.act(actor, operations.SET_CREDENTIAL, path, fields)
+            fields = CredentialArguments(value=value)
+            stored = await context.api.act(actor, SET_CREDENTIAL, path, fields)
             delivery = _DELIVERIES.put(path, _Delivery(request.stamp, stored["version"]))
             await commit(context, delivery, by=actor)
         except MoleculeError as error:

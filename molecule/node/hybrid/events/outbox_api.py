@@ -9,6 +9,7 @@ from molecule.cluster.views.site_outbox_views import OutboxFigures
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import events
 from molecule.model.hybrid.methods import LinkMessage
+from molecule.model.operations.site_events import LIST_OUTBOXES
 from molecule.model.settings import hybrid_settings, outbound_list
 from molecule.model.settings.outbound_list import Refusal
 from molecule.node.access import visibility
@@ -40,7 +41,7 @@ class OutboxQueries:
     def __init__(self, context: HybridContext) -> None:
         self._context = context
 
-    @handles_read(events.LIST_OUTBOXES)
+    @handles_read(LIST_OUTBOXES)
     async def _handle_list(self, _name: str, query: Mapping[str, str]) -> View:
         state = self._context.state()
         outboxes = [

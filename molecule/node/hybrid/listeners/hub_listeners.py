@@ -10,10 +10,10 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.component.listener_protocols import IDENTIFYING_AUTHS
-from molecule.model import operations
 from molecule.model.errors import LinkDown, NotFound, UnsupportedCall
 from molecule.model.hybrid import listeners
 from molecule.model.hybrid.relay import RelayedCaller
+from molecule.model.operations.base import SUBMIT
 from molecule.node.access.audit import submissions
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.hybrid.feature import HybridContext
@@ -83,7 +83,7 @@ class HubListeners:
                 listener_requests.require_jwt(sent.bearer)
             credentials = d.Credentials(bearer=sent.bearer, certificate=sent.certificate)
             audited.actor = actor = await self._guard.authenticator.authenticate(credentials)
-            policy.require(actor, operations.SUBMIT, Resource(request.environment, request.process))
+            policy.require(actor, SUBMIT, Resource(request.environment, request.process))
         return callers.describe(actor, sent)
 
     async def _require_site(self, site: str) -> None:

@@ -18,7 +18,6 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS, IDENTIFYING_AUTHS
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Forbidden
 from molecule.model.hybrid.listeners import (
@@ -30,6 +29,11 @@ from molecule.model.hybrid.listeners import (
 )
 from molecule.model.hybrid.methods import HUB, BinaryMessage
 from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.base import SUBMIT
+from molecule.model.operations.gateway import (
+    AUTHENTICATE_LISTENER_REQUEST,
+    ListenerRequestArguments,
+)
 from molecule.model.settings.hybrid_settings import listener_refusal
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.listeners import results
@@ -154,21 +158,21 @@ class SiteListeners:
         actor = policy.ANONYMOUS
         if message.caller is not None:
             actor = callers.site_actor(
-                message.caller, self._settings, needs=operations.SUBMIT, reads_data=False
+                message.caller, self._settings, needs=SUBMIT, reads_data=False
             )
-        policy.require(actor, operations.SUBMIT, Resource(relayed.environment, relayed.process))
-        only = Right((operations.SUBMIT,), relayed.environment, relayed.process)
+        policy.require(actor, SUBMIT, Resource(relayed.environment, relayed.process))
+        only = Right((SUBMIT,), relayed.environment, relayed.process)
         return replace(actor, limits=(*actor.limits, (only,)))
 
     async def _verify_caller(self, relayed: d.SubmitRequest, credentials: d.Credentials) -> None:
-        arguments = operations.ListenerRequestArguments(
+        arguments = ListenerRequestArguments(
             environment=relayed.environment,
             listener=relayed.listener,
             headers=dict(relayed.unverified.headers),
         )
         check = d.ActRequest(
             credentials=credentials,
-            action=operations.AUTHENTICATE_LISTENER_REQUEST.name,
+            action=AUTHENTICATE_LISTENER_REQUEST.name,
             id=relayed.process,
             json=lossless_json.dumps(arguments),
             files={"body": relayed.unverified.body},

@@ -7,9 +7,60 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.model import operations as ops
-from molecule.model.access_operations import environments, network
 from molecule.model.errors import Forbidden
+from molecule.model.operations import environments, network
+from molecule.model.operations.alerts import ACKNOWLEDGE_ALERT, GET_ALERT, LIST_ALERTS
+from molecule.model.operations.base import SUBMIT, Operation
+from molecule.model.operations.cluster import GET_CLUSTER, GET_POSTMORTEM, LIST_POSTMORTEMS
+from molecule.model.operations.connections import (
+    GET_CONNECTION,
+    LIST_CONNECTIONS,
+    OVERRIDE_CONNECTION,
+)
+from molecule.model.operations.dead_letters import (
+    DISCARD_DEAD_LETTER,
+    GET_BULK_ACTION,
+    GET_DEAD_LETTER,
+    LIST_BULK_ACTIONS,
+    LIST_BULK_ITEMS,
+    LIST_DEAD_LETTERS,
+    LIST_REJECTED_ROWS,
+    REDRIVE_DEAD_LETTER,
+    START_BULK_ACTION,
+    STOP_BULK_ACTION,
+)
+from molecule.model.operations.executions import (
+    CANCEL_EXECUTION,
+    EXPLAIN_EXECUTION,
+    GET_ACTIVITY,
+    GET_APPROVAL,
+    GET_DOCUMENTS,
+    GET_EXECUTION,
+    GET_IN_DOUBT_REQUEST,
+    GET_PROGRESS,
+    GET_STEPS,
+    GET_TIMELINE,
+    LIST_APPROVALS,
+    LIST_EXECUTIONS,
+    LIST_FAILURES,
+    RELEASE_EXECUTION,
+    RESOLVE_EXECUTION,
+)
+from molecule.model.operations.nodes import GET_NODE, LIST_NODES
+from molecule.model.operations.processes import (
+    GET_PROCESS,
+    LIST_PROCESSES,
+    PAUSE_PROCESS,
+    RESUME_PROCESS,
+)
+from molecule.model.operations.tables_queues_triggers import (
+    GET_TRIGGER,
+    LIST_QUEUE_ITEMS,
+    LIST_QUEUES,
+    LIST_TRIGGERS,
+    PAUSE_TRIGGER,
+    RESUME_TRIGGER,
+)
 from molecule.model.settings.hybrid_settings import Shared
 from molecule.node.hybrid.relay import execution_shapes as executions
 from molecule.node.hybrid.relay import network_shapes
@@ -22,65 +73,65 @@ from molecule.node.hybrid.relay.field_rules import Rule, page
 class AllowedOperation:
     """An operation that a hub may relay, and the fields of its response."""
 
-    operation: ops.Operation
+    operation: Operation
     shape: Rule
 
 
-_SHAPES: Final[Mapping[ops.Operation, Rule]] = {
-    ops.GET_CLUSTER: resources.CLUSTER,
-    ops.LIST_NODES: page(resources.NODE),
-    ops.GET_NODE: resources.NODE,
-    ops.LIST_POSTMORTEMS: page(resources.FAILOVER_REPORT),
-    ops.GET_POSTMORTEM: resources.FAILOVER_REPORT,
+_SHAPES: Final[Mapping[Operation, Rule]] = {
+    GET_CLUSTER: resources.CLUSTER,
+    LIST_NODES: page(resources.NODE),
+    GET_NODE: resources.NODE,
+    LIST_POSTMORTEMS: page(resources.FAILOVER_REPORT),
+    GET_POSTMORTEM: resources.FAILOVER_REPORT,
     environments.LIST_ENVIRONMENTS: page(resources.ENVIRONMENT),
     environments.GET_ENVIRONMENT: resources.ENVIRONMENT,
-    ops.LIST_EXECUTIONS: page(executions.execution),
-    ops.GET_EXECUTION: executions.execution,
-    ops.CANCEL_EXECUTION: executions.execution,
-    ops.RESOLVE_EXECUTION: executions.execution,
-    ops.RELEASE_EXECUTION: executions.execution,
-    ops.GET_TIMELINE: executions.TIMELINE,
-    ops.GET_STEPS: executions.STEPS,
-    ops.GET_PROGRESS: executions.PROGRESS,
-    ops.GET_DOCUMENTS: executions.DOCUMENT_SAMPLE,
-    ops.GET_IN_DOUBT_REQUEST: executions.IN_DOUBT_REQUEST,
-    ops.EXPLAIN_EXECUTION: explanation,
-    ops.LIST_FAILURES: executions.FAILURES,
-    ops.GET_ACTIVITY: executions.ACTIVITY,
-    ops.LIST_DEAD_LETTERS: page(executions.DEAD_LETTER),
-    ops.LIST_REJECTED_ROWS: page(executions.DEAD_LETTER),
-    ops.GET_DEAD_LETTER: executions.DEAD_LETTER,
-    ops.REDRIVE_DEAD_LETTER: executions.DEAD_LETTER,
-    ops.DISCARD_DEAD_LETTER: executions.DEAD_LETTER,
-    ops.LIST_APPROVALS: page(executions.APPROVAL),
-    ops.GET_APPROVAL: executions.APPROVAL,
-    ops.LIST_BULK_ACTIONS: page(executions.BULK_ACTION),
-    ops.GET_BULK_ACTION: executions.BULK_ACTION,
-    ops.START_BULK_ACTION: executions.BULK_ACTION,
-    ops.STOP_BULK_ACTION: executions.BULK_ACTION,
-    ops.LIST_BULK_ITEMS: executions.BULK_ITEMS,
-    ops.LIST_PROCESSES: page(resources.DEPLOYMENT),
-    ops.GET_PROCESS: resources.PROCESS,
-    ops.PAUSE_PROCESS: resources.PROCESS,
-    ops.RESUME_PROCESS: resources.PROCESS,
-    ops.LIST_TRIGGERS: page(resources.TRIGGER),
-    ops.GET_TRIGGER: resources.TRIGGER,
-    ops.PAUSE_TRIGGER: resources.TRIGGER,
-    ops.RESUME_TRIGGER: resources.TRIGGER,
-    ops.LIST_QUEUES: page(resources.QUEUE),
-    ops.LIST_QUEUE_ITEMS: resources.QUEUE_ITEMS,
-    ops.LIST_CONNECTIONS: page(resources.CONNECTION),
-    ops.GET_CONNECTION: resources.CONNECTION,
-    ops.OVERRIDE_CONNECTION: resources.CONNECTION,
+    LIST_EXECUTIONS: page(executions.execution),
+    GET_EXECUTION: executions.execution,
+    CANCEL_EXECUTION: executions.execution,
+    RESOLVE_EXECUTION: executions.execution,
+    RELEASE_EXECUTION: executions.execution,
+    GET_TIMELINE: executions.TIMELINE,
+    GET_STEPS: executions.STEPS,
+    GET_PROGRESS: executions.PROGRESS,
+    GET_DOCUMENTS: executions.DOCUMENT_SAMPLE,
+    GET_IN_DOUBT_REQUEST: executions.IN_DOUBT_REQUEST,
+    EXPLAIN_EXECUTION: explanation,
+    LIST_FAILURES: executions.FAILURES,
+    GET_ACTIVITY: executions.ACTIVITY,
+    LIST_DEAD_LETTERS: page(executions.DEAD_LETTER),
+    LIST_REJECTED_ROWS: page(executions.DEAD_LETTER),
+    GET_DEAD_LETTER: executions.DEAD_LETTER,
+    REDRIVE_DEAD_LETTER: executions.DEAD_LETTER,
+    DISCARD_DEAD_LETTER: executions.DEAD_LETTER,
+    LIST_APPROVALS: page(executions.APPROVAL),
+    GET_APPROVAL: executions.APPROVAL,
+    LIST_BULK_ACTIONS: page(executions.BULK_ACTION),
+    GET_BULK_ACTION: executions.BULK_ACTION,
+    START_BULK_ACTION: executions.BULK_ACTION,
+    STOP_BULK_ACTION: executions.BULK_ACTION,
+    LIST_BULK_ITEMS: executions.BULK_ITEMS,
+    LIST_PROCESSES: page(resources.DEPLOYMENT),
+    GET_PROCESS: resources.PROCESS,
+    PAUSE_PROCESS: resources.PROCESS,
+    RESUME_PROCESS: resources.PROCESS,
+    LIST_TRIGGERS: page(resources.TRIGGER),
+    GET_TRIGGER: resources.TRIGGER,
+    PAUSE_TRIGGER: resources.TRIGGER,
+    RESUME_TRIGGER: resources.TRIGGER,
+    LIST_QUEUES: page(resources.QUEUE),
+    LIST_QUEUE_ITEMS: resources.QUEUE_ITEMS,
+    LIST_CONNECTIONS: page(resources.CONNECTION),
+    GET_CONNECTION: resources.CONNECTION,
+    OVERRIDE_CONNECTION: resources.CONNECTION,
     network.LIST_NETWORK: network_shapes.REPORT,
-    ops.LIST_ALERTS: resources.ALERT_PAGE,
-    ops.GET_ALERT: resources.alert,
-    ops.ACKNOWLEDGE_ALERT: resources.ACKNOWLEDGEMENT,
+    LIST_ALERTS: resources.ALERT_PAGE,
+    GET_ALERT: resources.alert,
+    ACKNOWLEDGE_ALERT: resources.ACKNOWLEDGEMENT,
 }
 ALLOWED: Final = {
     operation.name: AllowedOperation(operation, shape) for operation, shape in _SHAPES.items()
 }
-PERMISSIONS: Final = (ops.SUBMIT, *sorted({operation.permission for operation in _SHAPES}))
+PERMISSIONS: Final = (SUBMIT, *sorted({operation.permission for operation in _SHAPES}))
 
 _METADATA_PARAMETERS: Final = frozenset(
     {

@@ -11,11 +11,12 @@ from typing import Any, Final, TypeVar
 from google.protobuf.message import DecodeError
 
 from molecule.access import policy
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, NotFound, Unauthenticated
 from molecule.model.hybrid import relay
 from molecule.model.hybrid.methods import BinaryMessage, LinkMethod, ReplyT, RequestT
+from molecule.model.operations.base import Operation
+from molecule.model.operations.gateway import LIST_LISTENERS
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
 from molecule.node.access.audit.auditor import AuditedRequest
@@ -41,7 +42,7 @@ class HubRelay:
 
     async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource of a site."""
-        if request.resource == operations.LIST_LISTENERS.name:
+        if request.resource == LIST_LISTENERS.name:
             return await self.listeners.routes(request)
         query = dict(request.query)
         return await self._operation(
@@ -77,7 +78,7 @@ class HubRelay:
         **fields: Any,
     ) -> d.ReadReply:
         allowed = allow_list.ALLOWED.get(name)
-        operation = allowed.operation if allowed else operations.Operation(name, permission=needs)
+        operation = allowed.operation if allowed else Operation(name, permission=needs)
         call = ApiCall(operation, request.id, arguments, request.credentials)
         async with self._authorized(call, needs) as audited:
             allow_list.lookup(name)

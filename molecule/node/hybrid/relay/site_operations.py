@@ -4,11 +4,12 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Forbidden
 from molecule.model.hybrid.relay import RelayedOperation, RelayedView
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.base import ActionOperation, Operation
+from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS, LIST_QUEUES
 from molecule.node.access.payloads.payload_guard import reveals_payloads
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.relay import allow_list
@@ -31,10 +32,10 @@ class SiteOperations:
     async def call(self, _hub: str, request: RelayedOperation) -> RelayedView:
         """Return the response that the hub may see."""
         allowed, disclosure = allow_list.lookup(request.operation), self._policy.disclosure()
-        is_action = isinstance(allowed.operation, operations.ActionOperation)
+        is_action = isinstance(allowed.operation, ActionOperation)
         given = lossless_json.loads_stored(request.body or b"{}") if is_action else request.query
         allow_list.check_parameters(given, disclosure.shared)
-        if allowed.operation in (operations.LIST_QUEUES, operations.LIST_QUEUE_ITEMS):
+        if allowed.operation in (LIST_QUEUES, LIST_QUEUE_ITEMS):
             disclosure.declared_queues = await self._queues.names()
         name, parameters = self._resolve_aliases(allowed.operation, request.name, given, disclosure)
         # With `payload.read`, a text search looks in both business keys and error messages.
@@ -66,14 +67,14 @@ class SiteOperations:
 
     def _resolve_aliases(
         self,
-        operation: operations.Operation,
+        operation: Operation,
         name: str,
         given: Mapping[str, Any],
         disclosure: Disclosure,
     ) -> tuple[str, dict[str, Any]]:
         """Return the name and the parameters with real effect keys and queue names."""
         state, parameters = self._context.state(), dict(given)
-        if operation is operations.LIST_QUEUE_ITEMS:
+        if operation is LIST_QUEUE_ITEMS:
             environment, _, queue = name.partition("/")
             queues = (each.queue for each in state.item_queues if each.environment == environment)
             return f"{environment}/{_resolve(queue, queues, disclosure)}", parameters

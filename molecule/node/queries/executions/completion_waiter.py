@@ -15,10 +15,10 @@ from molecule.cluster.rules.executions import http_responses
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.encoding import long_results, quoted_secrets
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.executions import GET_EXECUTION
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.router import QueryRouter
@@ -103,7 +103,7 @@ class CompletionWaiter:
             result.state = active.state.value
             return
         try:
-            view = await self._reads.read(operations.GET_EXECUTION, result.execution, {})
+            view = await self._reads.read(GET_EXECUTION, result.execution, {})
         except NotFound:
             if not accepted:
                 raise

@@ -4,10 +4,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from molecule.model import operations
 from molecule.model.encoding import lossless_json, payload, quoted_secrets
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, EffectKey
+from molecule.model.operations.executions import GET_IN_DOUBT_REQUEST
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.storage.state_store import StateStore
@@ -28,7 +28,7 @@ class InDoubtRequestQueries:
     ) -> None:
         self._store, self._payloads, self._execution = store, payloads, execution
 
-    @handles_read(operations.GET_IN_DOUBT_REQUEST)
+    @handles_read(GET_IN_DOUBT_REQUEST)
     async def _request(self, name: str, query: Mapping[str, str]) -> View:
         if not (key := query.get("effect", "")):
             raise InvalidInput(

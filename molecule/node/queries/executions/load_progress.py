@@ -8,10 +8,10 @@ from typing import Final
 
 import orjson
 
-from molecule.model import operations
 from molecule.model.encoding import load_progress
 from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import NotFound
+from molecule.model.operations.executions import GET_PROGRESS
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
@@ -32,7 +32,7 @@ class ProgressQueries:
     ) -> None:
         self._store, self._payloads, self._execution = store, payloads, execution
 
-    @handles_read(operations.GET_PROGRESS)
+    @handles_read(GET_PROGRESS)
     async def _progress(self, name: str, _query: Mapping[str, str]) -> View:
         execution = await self._execution(name, {})
         if execution["state"] in TERMINAL:

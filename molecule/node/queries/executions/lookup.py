@@ -11,10 +11,10 @@ from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.data import retention
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import volatile_execution_views
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming import execution_ids, part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
+from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE, LIST_EXECUTIONS
 from molecule.model.runtime.retention_classes import RetentionClass, document_class
 from molecule.node.access import visibility
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -42,7 +42,7 @@ class ExecutionQueries:
         self._page_size_max = page_size_max
         self.retries = RetryIndex(state=state, store=store)
 
-    @handles_read(operations.LIST_EXECUTIONS)
+    @handles_read(LIST_EXECUTIONS)
     async def _executions(self, _name: str, query: Mapping[str, str]) -> View:
         state, sort = self._state(), query.get("sort", "")
         criteria = {**query, "cursor": ""} if sort else query
@@ -102,7 +102,7 @@ class ExecutionQueries:
         is_superseded = ended.state == "FAILED" and execution in search.retried
         return [orjson.loads(ended.body)] if search.superseded in (None, is_superseded) else []
 
-    @handles_read(operations.GET_EXECUTION)
+    @handles_read(GET_EXECUTION)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one execution. Raises `NotFound`, or `Purged` if it may have been purged."""
         state = self._state()
@@ -135,7 +135,7 @@ class ExecutionQueries:
             before_ms = max(before_ms, own_ms)
         return bool(ended_at_ms < before_ms)
 
-    @handles_read(operations.GET_TIMELINE)
+    @handles_read(GET_TIMELINE)
     async def timeline(self, name: str, query: Mapping[str, str]) -> View:
         """Return one page of an execution's timeline. Raises `NotFound` or `Purged`."""
         # Read one extra row to find out whether there is a next page.

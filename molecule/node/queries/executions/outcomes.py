@@ -9,8 +9,8 @@ from typing import Final
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.errors import InvalidInput
+from molecule.model.operations.executions import GET_ACTIVITY, LIST_FAILURES
 from molecule.model.runtime.bulk_actions import NONE
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
@@ -61,7 +61,7 @@ class OutcomeQueries:
         self._tallies: dict[str, _Tally] = {}
         self._counting = asyncio.Lock()
 
-    @handles_read(operations.LIST_FAILURES)
+    @handles_read(LIST_FAILURES)
     async def _failures(self, _name: str, query: Mapping[str, str]) -> View:
         includes_superseded = query.get("include_superseded") == "true"
         search = replace(
@@ -103,7 +103,7 @@ class OutcomeQueries:
             },
         }
 
-    @handles_read(operations.GET_ACTIVITY)
+    @handles_read(GET_ACTIVITY)
     async def _activity(self, _name: str, query: Mapping[str, str]) -> View:
         window = query.get("window", "24h")
         if window not in _WINDOWS:

@@ -7,11 +7,11 @@ from typing import Final
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model import operations
 from molecule.model.encoding import lossless_json, quoted_secrets
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.executions import GET_DOCUMENTS, GET_STEPS
 from molecule.model.runtime import document_samples
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
@@ -39,7 +39,7 @@ class StepQueries:
         self._state, self._store, self._payloads = state, store, payloads
         self._executions = executions
 
-    @handles_read(operations.GET_STEPS)
+    @handles_read(GET_STEPS)
     async def _steps(self, name: str, _query: Mapping[str, str]) -> View:
         execution = await self._executions.get(name, {})
         summary = StepSummary()
@@ -78,7 +78,7 @@ class StepQueries:
         summary.is_truncated |= cursor is not None
         return left
 
-    @handles_read(operations.GET_DOCUMENTS)
+    @handles_read(GET_DOCUMENTS)
     async def _documents(self, name: str, query: Mapping[str, str]) -> View:
         execution = await self._executions.get(name, {})
         step = query.get("step", "")

@@ -10,8 +10,6 @@ import pytest
 
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
-from molecule.model import operations
-from molecule.model.access_operations import audit, design, identity, mcp, roles
 from molecule.model.errors import (
     ApprovalRequired,
     Conflict,
@@ -25,6 +23,21 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
+from molecule.model.operations import audit, design, identity, mcp, roles
+from molecule.model.operations.base import Operation
+from molecule.model.operations.cluster import PURGE_HISTORY
+from molecule.model.operations.deployments import APPLY
+from molecule.model.operations.executions import LIST_EXECUTIONS, RESOLVE_EXECUTION
+from molecule.model.operations.gateway import GET_METRICS
+from molecule.model.operations.nodes import (
+    DRAIN_NODE,
+    GET_CA_CERTIFICATE,
+    LIST_NODES,
+    PLAN_DRAIN,
+    TRANSFER_LEADERSHIP,
+)
+from molecule.model.operations.processes import PAUSE_PROCESS
+from molecule.model.operations.tables_queues_triggers import GET_ROW, PUT_ROW
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit.auditor import LATE_DENIALS_BURST
 from molecule.node.access.audit.event_buffer import BURST
@@ -86,7 +99,7 @@ class AuditedNode:
 
     async def pause(self, times=1):
         for _ in range(times):
-            await self.call(operations.PAUSE_PROCESS, "orders")
+            await self.call(PAUSE_PROCESS, "orders")
         await self.audit.auditor.writer.flush()
 
     async def flush_store(self):
@@ -111,7 +124,7 @@ async def test_a_change_is_recorded_before_it_starts_and_again_with_its_outcome(
         return {}
 
     await site.node.submit("e1")
-    await site.call(operations.RESOLVE_EXECUTION, "e1", handle=handle, all="done")
+    await site.call(RESOLVE_EXECUTION, "e1", handle=handle, all="done")
     started, outcome = await site.records()
     assert (started["outcome"], outcome["outcome"]) == ("started", "succeeded")
     assert (
@@ -141,7 +154,7 @@ async def test_a_change_is_recorded_before_it_starts_and_again_with_its_outcome(
 )
 async def test_a_failure_is_recorded_without_its_message_or_data(site, error, outcome):
     with pytest.raises(type(error)):
-        await site.call(operations.PUT_ROW, "test/t/MARKER", result=error, value="MARKER")
+        await site.call(PUT_ROW, "test/t/MARKER", result=error, value="MARKER")
     records = await site.records()
     assert [record["outcome"] for record in records] == ["started", outcome]
     assert "MARKER" not in str(records)
@@ -157,9 +170,9 @@ async def test_only_a_transfer_runs_without_a_committed_record(site, monkeypatch
     with monkeypatch.context() as patch:
         patch.setattr(site.node.forwarder, "propose_with_retry", fail)
         with pytest.raises(raised):
-            await site.call(operations.PAUSE_PROCESS, "orders", result=AssertionError("it ran"))
-        await site.call(operations.TRANSFER_LEADERSHIP)
-        await site.call(operations.GET_CA_CERTIFICATE)
+            await site.call(PAUSE_PROCESS, "orders", result=AssertionError("it ran"))
+        await site.call(TRANSFER_LEADERSHIP)
+        await site.call(GET_CA_CERTIFICATE)
     records = [(record["operation"], record["outcome"]) for record in await site.records()]
     assert records == [("pause", "failed"), ("transfer", "succeeded")]
 
@@ -177,9 +190,9 @@ async def test_a_flood_of_denials_is_counted_and_hides_no_user(site):
     index = site.node.state.index
     for number in range(2000):
         with pytest.raises(Denied):
-            await site.call(operations.PAUSE_PROCESS, f"p{number}", bearer="wrong")
+            await site.call(PAUSE_PROCESS, f"p{number}", bearer="wrong")
     with pytest.raises(Forbidden):
-        await site.call(operations.PAUSE_PROCESS, "orders", bearer="ben")
+        await site.call(PAUSE_PROCESS, "orders", bearer="ben")
     assert site.node.state.index == index
     anonymous = await site.records(actor="anonymous")
     assert len(anonymous) == BURST + 1
@@ -191,17 +204,17 @@ async def test_a_flood_of_denials_is_counted_and_hides_no_user(site):
 async def test_denials_that_follow_a_commit_are_throttled(site):
     for _ in range(LATE_DENIALS_BURST):
         with pytest.raises(Forbidden):
-            await site.call(operations.APPLY, "test", result=Forbidden("no"))
+            await site.call(APPLY, "test", result=Forbidden("no"))
     with pytest.raises(Overloaded, match="wait a minute") as raised:
-        await site.call(operations.APPLY, "test", result=Forbidden("no"))
+        await site.call(APPLY, "test", result=Forbidden("no"))
     assert raised.value.facts["retry_after_ms"] == 60_000
     assert site.node.state.audit.last == LATE_DENIALS_BURST
 
 
 async def test_routine_use_of_the_admin_token_is_one_record_and_other_reads_are_none(site):
     for bearer in (TOKEN, TOKEN, TOKEN, "anna"):
-        await site.call(operations.LIST_NODES, bearer=bearer)
-    await site.call(operations.PURGE_HISTORY, plan=True)
+        await site.call(LIST_NODES, bearer=bearer)
+    await site.call(PURGE_HISTORY, plan=True)
     (record,) = await site.records()
     assert (record["action"], record["count"]) == ("admin_token.read", 3)
 
@@ -227,8 +240,8 @@ async def test_reads_and_invalid_arguments_of_mcp_tools_are_recorded(site):
         credentials = d.Credentials(bearer="anna", tool=tool)
         await site.guard.run(ApiCall(operation, name, {}, credentials), handle)
 
-    await call("", operations.LIST_EXECUTIONS)
-    await call("search", operations.LIST_EXECUTIONS)
+    await call("", LIST_EXECUTIONS)
+    await call("search", LIST_EXECUTIONS)
     await call("lint", design.LINT)
     await call("dev_orders", mcp.CHECK_TOOL_CALL, "orders")
     with pytest.raises(InvalidInput):
@@ -258,14 +271,14 @@ async def test_changes_that_need_no_permission_have_dotted_actions(site):
         "sign_out": "session.sign_out",
     }
     for operation in vars(identity).values():
-        if isinstance(operation, operations.Operation) and operation.name in actions:
+        if isinstance(operation, Operation) and operation.name in actions:
             await site.call(operation, "ci")
     assert {each["operation"]: each["action"] for each in await site.records()} == actions
 
 
 async def view_row(site, bearer="anna"):
     row = {"value": "MARKER"}
-    return await site.call(operations.GET_ROW, "test/t/MARKER", bearer=bearer, result=row)
+    return await site.call(GET_ROW, "test/t/MARKER", bearer=bearer, result=row)
 
 
 async def test_a_payload_view_is_committed_before_the_payload_is_returned(site):
@@ -277,7 +290,7 @@ async def test_a_payload_view_is_committed_before_the_payload_is_returned(site):
 
 
 async def test_a_count_of_documents_is_no_payload_view(site):
-    await site.call(operations.PLAN_DRAIN, "n1", bearer=TOKEN, result={"documents": 3})
+    await site.call(PLAN_DRAIN, "n1", bearer=TOKEN, result={"documents": 3})
     assert await site.records(action="payload.read") == []
 
 
@@ -298,10 +311,10 @@ async def test_only_the_admin_token_reads_payloads_without_a_majority(site, monk
 
 
 async def test_a_stopping_node_commits_outcomes_denials_and_counts(site, monkeypatch):
-    await site.call(operations.PAUSE_PROCESS, "orders")
-    await site.call(operations.LIST_NODES, bearer=TOKEN)
+    await site.call(PAUSE_PROCESS, "orders")
+    await site.call(LIST_NODES, bearer=TOKEN)
     with pytest.raises(Forbidden):
-        await site.call(operations.LIST_NODES, bearer="ben")
+        await site.call(LIST_NODES, bearer="ben")
     with monkeypatch.context() as patch:
         patch.setattr(site.node.forwarder, "propose_with_retry", never_commit)
         patch.setattr("molecule.node.access.audit.writer._STOP_WAIT_S", 0.01)
@@ -322,7 +335,7 @@ async def test_a_csrf_refusal_is_recorded(site):
 
 async def test_a_denied_scrape_is_recorded(site):
     request = d.ReadRequest(
-        resource=operations.GET_METRICS.name,
+        resource=GET_METRICS.name,
         query={"authorize": "true"},
         credentials=d.Credentials(bearer="ben"),
     )
@@ -334,7 +347,7 @@ async def test_a_denied_scrape_is_recorded(site):
 
 async def test_the_list_is_filtered_paged_and_limited_to_the_callers_environments(site):
     await site.pause()
-    await site.call(operations.DRAIN_NODE, "n1")
+    await site.call(DRAIN_NODE, "n1")
 
     async def sequences(bearer="anna", **query):
         return [record["sequence"] for record in await site.records(bearer, **query)]

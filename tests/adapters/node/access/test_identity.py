@@ -15,7 +15,7 @@ from molecule.api.http.problems import problem_from_error
 from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from molecule.config import Limits
 from molecule.model.errors import Forbidden, NoLeader, Overloaded, Unauthenticated
-from molecule.model.operations import ReadOperation
+from molecule.model.operations.base import ReadOperation
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer

@@ -3,10 +3,8 @@
 The routes and the guard are real. The handlers are replaced, so that no request changes anything.
 """
 
-import importlib
 import itertools
 import json
-import pkgutil
 import re
 from pathlib import Path
 from typing import NamedTuple
@@ -17,8 +15,10 @@ from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.api.application import build
 from molecule.cluster.state.records.alert import AlertInstance
 from molecule.config import Limits
-from molecule.model import access_operations, hybrid, operations
 from molecule.model.errors import Conflict
+from molecule.model.operations.base import SUBMIT, USE_CONNECTION, ReadOperation
+from molecule.model.operations.executions import GET_EXECUTION
+from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.node.operation_handlers import CatchUp, Handler
 from tests.adapters.node.access.callers import Api, user
 from tests.adapters.node.actions.executions.test_dead_letters import left
@@ -28,11 +28,6 @@ from tests.adapters.node.one_node import ENVIRONMENT
 ROLES = frozenset(BUILT_IN_ROLES)
 ROLE_SETS = {"all": ROLES, "public": ROLES, "viewers": ROLES - {"launcher"}}
 REACHED = ("the handler was reached", "the credential is not a session", "only a finished")
-MODULES = [
-    importlib.import_module(f"{package.__name__}.{module.name}")
-    for package in (access_operations, hybrid)
-    for module in pkgutil.iter_modules(package.__path__)
-]
 
 
 class Row(NamedTuple):
@@ -56,11 +51,6 @@ LINES = Path(__file__).with_name("route_matrix.txt").read_text().replace("ENV", 
 ROWS = [Row(*line.split(None, 4)) for line in LINES.splitlines() if line[:1].isalpha()]
 
 
-def operations_of(*modules):
-    values = (value for module in modules for value in vars(module).values())
-    return {value for value in values if isinstance(value, operations.Operation)}
-
-
 async def reached(*_arguments):
     raise Conflict(REACHED[0])
 
@@ -77,8 +67,8 @@ async def names(gateway: GatewayFixture) -> dict[str, str]:
     node.state.alerts.fired["orders"] = AlertInstance("orders", "a", "page", labels, "", 1)
     gateway.service._health = lambda: {"ready": True, "started": True}
     # Submissions read their execution back, so that handler stays.
-    for operation in operations_of(operations, *MODULES) - {operations.GET_EXECUTION}:
-        is_read = isinstance(operation, operations.ReadOperation)
+    for operation in all_operations() - {GET_EXECUTION}:
+        is_read = isinstance(operation, ReadOperation)
         router = gateway.service._queries if is_read else gateway.service._actions
         router.handlers[operation.name] = Handler(operation, CatchUp.SKIP, reached)
     return {
@@ -99,8 +89,8 @@ def test_every_route_has_exactly_one_row():
 
 
 def test_built_in_roles_name_only_permissions_that_exist():
-    known = {operation.permission for operation in operations_of(operations, *MODULES)}
-    known |= {"*", "payload.read", operations.SUBMIT, operations.USE_CONNECTION}
+    known = {operation.permission for operation in all_operations()}
+    known |= {"*", "payload.read", SUBMIT, USE_CONNECTION}
     known |= {"site.control"}  # A hub checks it for each change that it relays.
     known |= {"session.list", "token.list"}  # Their handlers check these for other users' entries.
     assert {name for role in BUILT_IN_ROLES.values() for name in role.permissions} - known == set()

@@ -8,7 +8,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.api.design.drafts import DraftPage, DraftShape
 from molecule.api.schemas.versions import ApplyPlanShape
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.model.access_operations import design
+from molecule.model.operations import design
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields
 from molecule.node.access.payloads.payload_guard import reveals_payloads

@@ -11,9 +11,9 @@ from molecule.cluster.handlers.administration import alert_commands
 from molecule.cluster.handlers.administration.alert_commands import SILENCE_MS_MAX
 from molecule.cluster.rules import feature_gates
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound, OutcomeUnknown, Unavailable, WrongState
+from molecule.model.operations.alerts import GET_ALERT, LIST_ALERTS
 from molecule.node.monitoring import alert_evaluator
 from molecule.node.monitoring.alert_evaluator import AlertEvaluator
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
@@ -167,7 +167,7 @@ async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFi
     silence = await gateway.act("alert_silence", "*", for_ms=600_000, reason="we move")
     leader.metrics.conservation_gap.set(2)
     await leader.look(times=20)
-    page = await gateway.service._queries.read(operations.LIST_ALERTS, "", {})
+    page = await gateway.service._queries.read(LIST_ALERTS, "", {})
     shown = {one["name"]: one for one in page["items"]}
     assert shown["ConservationGap"]["silent_until_ms"] == silence["until_ms"]
     assert [one["reason"] for one in page["silences"]] == ["we move"]
@@ -177,7 +177,7 @@ async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFi
     await gateway.act("alert_unsilence", silence["id"])
     await leader.look()
     assert leader.heard("ConservationGap") == []
-    shown_now = await gateway.service._queries.read(operations.GET_ALERT, "ConservationGap", {})
+    shown_now = await gateway.service._queries.read(GET_ALERT, "ConservationGap", {})
     assert shown_now["acknowledged"]["reason"] == "mine"
     assert shown_now["first"]
 

@@ -9,9 +9,9 @@ from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.command_outcome import Outcome
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, Purged, StorageFull
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Headroom, Retention
@@ -127,7 +127,7 @@ async def test_a_purge_that_was_asked_for_removes_rows_of_its_class(
     assert retention.purged == [("completed_documents", 1)]
     assert await retention.node.store.payload("e1", "result") is None
     assert await retention.node.store.payload("e2", "input") is not None
-    assert (await retention.reads.read(operations.GET_EXECUTION, "e1", {}))["state"] == "COMPLETED"
+    assert (await retention.reads.read(GET_EXECUTION, "e1", {}))["state"] == "COMPLETED"
 
 
 async def test_a_plan_counts_and_changes_nothing(retention: RetentionFixture) -> None:
@@ -156,7 +156,7 @@ async def test_a_purged_timeline_says_that_it_was_purged(retention: RetentionFix
     await retention.api.purge(ADMIN, {"classes": ["timelines"], "older_than_ms": 0})
     await retention.sweep()
     with pytest.raises(Purged):
-        await retention.reads.read(operations.GET_TIMELINE, "e1", {})
+        await retention.reads.read(GET_TIMELINE, "e1", {})
 
 
 async def test_a_purged_execution_says_that_it_was_purged(retention: RetentionFixture) -> None:
@@ -168,7 +168,7 @@ async def test_a_purged_execution_says_that_it_was_purged(retention: RetentionFi
     await retention.api.purge(ADMIN, {"older_than_ms": 0})
     await retention.sweep()
     with pytest.raises(Purged):
-        await retention.reads.read(operations.GET_EXECUTION, name, {})
+        await retention.reads.read(GET_EXECUTION, name, {})
 
 
 async def test_a_key_that_outlives_its_execution_tells_how_that_ended(
@@ -226,7 +226,7 @@ async def test_a_process_with_retain_goes_whole_and_says_so(retention: Retention
     await retention.sweep()
     assert await node.store.payload(name, "result") is None
     with pytest.raises(Purged):
-        await retention.reads.read(operations.GET_EXECUTION, name, {})
+        await retention.reads.read(GET_EXECUTION, name, {})
 
 
 async def test_show_tells_classes_and_disks(retention: RetentionFixture) -> None:

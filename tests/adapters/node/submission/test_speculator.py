@@ -18,11 +18,11 @@ from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.quota import QUOTA_KIND
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import payload
 from molecule.model.errors import MoleculeError, Unavailable
 from molecule.model.naming.ids import DocumentId, ExecutionId
+from molecule.model.operations.executions import EXPLAIN_EXECUTION, GET_EXECUTION, GET_TIMELINE
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.leader import assignment_messages
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
@@ -167,7 +167,7 @@ class Node:
     async def observe(self, name: str) -> dict[str, Any]:
         """Return everything that the execution has left behind, except for durations."""
         state, queries = self.node.state, query_dispatcher(self.node)
-        reads = (operations.GET_EXECUTION, operations.GET_TIMELINE, operations.EXPLAIN_EXECUTION)
+        reads = (GET_EXECUTION, GET_TIMELINE, EXPLAIN_EXECUTION)
         views = [await queries.read(operation, name, {}) for operation in reads]
         lines = self.metrics.render(MetricsFormat("text")).decode().splitlines()
         counts = self.services.metrics.tally.take() or w.Measured()

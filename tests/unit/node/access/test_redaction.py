@@ -6,8 +6,9 @@ import pytest
 
 from molecule.access.grants import Resource, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
-from molecule.model import operations
 from molecule.model.errors import InvalidInput, MoleculeError, WrongState
+from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.processes import DRY_RUN
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads.payload_guard import PayloadGuard, reveals_payloads
 from molecule.node.access.payloads.redaction import REDACTED, redact
@@ -27,7 +28,7 @@ def test_every_operation_declares_whether_it_is_redacted():
 
 
 async def test_an_undeclared_operation_is_redacted():
-    operation = operations.ReadOperation("report", permission="report.read")
+    operation = ReadOperation("report", permission="report.read")
     call, view = ApiCall(operation, "", {}, Credentials()), {"note": "secret"}
     assert await PayloadGuard().filter_view(WITHOUT_PAYLOADS, call, view) == {"note": REDACTED}
     assert await PayloadGuard().filter_view(ADMIN, call, view) == view
@@ -37,7 +38,7 @@ async def test_an_undeclared_operation_is_redacted():
 @pytest.mark.parametrize(("actor", "message"), [(WITHOUT_PAYLOADS, REDACTED), (ADMIN, "secret")])
 async def test_a_workers_error_in_a_dry_run_needs_payload_read(kind, actor, message):
     error = kind("secret")
-    call = ApiCall(operations.DRY_RUN, "orders", {}, Credentials())
+    call = ApiCall(DRY_RUN, "orders", {}, Credentials())
     await PayloadGuard().filter_error(actor, call, error)
     assert (error.message, str(error)) == (message, message)
 

@@ -10,7 +10,6 @@ import pytest
 from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model import operations
 from molecule.model.errors import (
     DeadlineExceeded,
     InMaintenance,
@@ -22,6 +21,8 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
+from molecule.model.operations.base import Operation
+from molecule.model.operations.executions import GET_EXECUTION
 from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.router import ActionRouter
@@ -50,8 +51,8 @@ class Parts:
     async def authenticate(self, _credentials: d.Credentials) -> Actor:
         return ADMIN
 
-    def operation(self, _resource: str) -> operations.Operation:
-        return operations.GET_EXECUTION
+    def operation(self, _resource: str) -> Operation:
+        return GET_EXECUTION
 
     async def submit(self, *_request: Any, within_s: float) -> tuple[list[SubmissionResult], int]:
         self.said.append("submit")

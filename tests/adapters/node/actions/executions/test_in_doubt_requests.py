@@ -2,7 +2,8 @@
 
 import orjson
 
-from molecule.model import operations
+from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.executions import GET_IN_DOUBT_REQUEST
 from molecule.node.operation_handlers import View, find_handlers
 from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
@@ -10,12 +11,12 @@ from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import OneNode
 
 
-async def read(node: OneNode, operation: operations.ReadOperation, **query: str) -> View:
+async def read(node: OneNode, operation: ReadOperation, **query: str) -> View:
     executions = ExecutionQueries(state=lambda: node.state, store=node.store, page_size_max=10)
     queries = InDoubtRequestQueries(
         store=node.store, payloads=node.payloads, execution=executions.get
     )
-    handlers = find_handlers(operations.ReadOperation, [queries])
+    handlers = find_handlers(ReadOperation, [queries])
     return await handlers[operation.name].method("e1", query)
 
 
@@ -40,7 +41,7 @@ async def test_requests_are_read_from_the_checkpoint_or_the_document_store(node:
     await node.commit_command(
         end_attempt=c.EndAttempt(execution="e1", token=token, state="IN_DOUBT")
     )
-    operation = operations.GET_IN_DOUBT_REQUEST
+    operation = GET_IN_DOUBT_REQUEST
     assert (await read(node, operation, effect="small"))["sent"] == {"amount": 5}
     assert (await read(node, operation, effect="large"))["sent"] == "large"
     assert (await read(node, operation, effect="other"))["outcome"] == "not_stored"

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import SIGNED_IN, ReadOperation
+from molecule.model.operations.base import SIGNED_IN, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 OUTCOMES: Final = ("started", "succeeded", "pending", "failed", "denied", "unknown")
 

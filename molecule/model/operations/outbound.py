@@ -2,8 +2,8 @@
 
 from typing import Final, TypedDict
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.base import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 _CHANGE: Final = "environment.outbound"
 """Checked cluster-wide, so that a tenant cannot lift its own restrictions."""

@@ -2,7 +2,13 @@
 
 from typing import TypedDict
 
-from molecule.model.operations import PUBLIC, SIGNED_IN, ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.base import (
+    PUBLIC,
+    SIGNED_IN,
+    ActionOperation,
+    NoArguments,
+    ReadOperation,
+)
 
 
 class TokenArguments(TypedDict):

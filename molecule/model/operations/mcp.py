@@ -2,8 +2,8 @@
 
 from typing import Any, Final, TypedDict
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import SIGNED_IN, SUBMIT, ActionOperation, ReadOperation
+from molecule.model.operations.base import SIGNED_IN, SUBMIT, ActionOperation, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 KEY_ARGUMENT: Final = "idempotency_key"
 """The argument that the gateway adds to each process's tool, and removes from its input."""

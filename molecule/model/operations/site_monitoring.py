@@ -1,7 +1,7 @@
 """Define the API operations that show the sites of a hub."""
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ReadOperation
+from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.scopes import Scope
 
 LIST_SITES = ReadOperation("sites", permission="site.list", scope=Scope.FILTERED, redact=False)
 GET_SITE = ReadOperation("site", permission="site.read", scope=Scope.FILTERED, redact=False)

@@ -2,8 +2,8 @@
 
 from typing import Any, TypedDict
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import SIGNED_IN, ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.base import SIGNED_IN, ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 
 class RoleArguments(TypedDict):

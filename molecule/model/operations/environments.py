@@ -1,7 +1,7 @@
 """Operations on environments as tenants."""
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.scopes import Scope
 
 
 class QuotaArguments(ReasonArguments, total=False):

@@ -2,7 +2,7 @@
 
 from typing import Final, TypedDict
 
-from molecule.model.operations import ActionOperation, NoArguments
+from molecule.model.operations.base import ActionOperation, NoArguments
 
 
 class AddSiteArguments(TypedDict):

@@ -2,7 +2,7 @@
 
 from typing import TypedDict
 
-from molecule.model.operations import PUBLIC, ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.base import PUBLIC, ActionOperation, NoArguments, ReadOperation
 
 
 class AuthorizationArguments(TypedDict):

@@ -2,8 +2,8 @@
 
 from typing import TypedDict
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ActionOperation, ReadOperation
+from molecule.model.operations.base import ActionOperation, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 
 class ProbeArguments(TypedDict, total=False):

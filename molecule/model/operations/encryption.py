@@ -1,7 +1,7 @@
 """Operations on an environment's encryption at rest."""
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.base import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 GET_ENCRYPTION = ReadOperation(
     "environment_encryption", permission="environment.read", scope=Scope.ENVIRONMENT, redact=False

@@ -3,8 +3,8 @@
 The handlers check each permission for every process that a request changes.
 """
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.scopes import Scope
 
 LIST_PROMOTIONS = ReadOperation(
     "promotions", permission="promotion.list", scope=Scope.FILTERED, whole_list=True, redact=False

@@ -5,8 +5,8 @@ The responses of `DESIGN` operations are not redacted, because their data comes 
 
 from typing import Any, Final, TypedDict
 
-from molecule.model.operation_scopes import Scope
-from molecule.model.operations import SIGNED_IN, ActionOperation, ReadOperation
+from molecule.model.operations.base import SIGNED_IN, ActionOperation, ReadOperation
+from molecule.model.operations.scopes import Scope
 
 DESIGN: Final = "process.design"
 """The permission to lint, evaluate and run text that is not deployed."""

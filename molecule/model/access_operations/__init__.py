@@ -1,1 +1,0 @@
-"""The gateway operations for identities, permissions and tenants, one module per topic."""

@@ -1,0 +1,75 @@
+"""The types with which operations are declared."""
+
+from dataclasses import KW_ONLY, dataclass
+from typing import Final, Generic, TypedDict, TypeVar
+
+from molecule.model.operations.scopes import Scope
+
+ArgumentsT = TypeVar("ArgumentsT")
+
+PUBLIC: Final = "public"
+"""Marks an operation that needs no credentials, such as signing in."""
+SIGNED_IN: Final = "signed-in"
+"""Marks an operation that any authenticated caller may request. Its handler checks the rest."""
+
+SUBMIT: Final = "execution.submit"
+"""The permission to start or retry an execution, which has its own call and no `Operation`."""
+USE_CONNECTION: Final = "connection.use"
+"""The permission to deploy or dry-run a process that uses a connection, or to change it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """The properties that reads and actions have in common."""
+
+    name: str
+    """The name on the wire: `ReadRequest.resource` or `ActRequest.action`."""
+    _: KW_ONLY
+    permission: str
+    """The permission that the caller needs, such as `execution.cancel`; `PUBLIC`; `SIGNED_IN`."""
+    scope: Scope = Scope.CLUSTER
+    """The resource for which the caller needs the permission."""
+    redact: bool | None = None
+    """Whether the response can hold payloads, keys or errors that quote them.
+
+    A test requires every operation to set this. Only False exempts a response from redaction.
+    """
+    needs_worker: bool = False
+    """Whether a worker must process files for the operation, which extends its timeout."""
+    internal: bool = False
+    """Whether the gateway sends this on its own behalf, so that it needs no API token.
+
+    `GatewayService` answers these operations itself, before it authenticates the caller.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class ReadOperation(Operation):
+    """A request for a resource, given its name and query parameters. It is always safe to retry."""
+
+    _: KW_ONLY
+    whole_list: bool = False
+    """Whether the handler returns every item, leaving `limit` and `cursor` to the query router."""
+
+
+@dataclass(frozen=True, slots=True)
+class ActionOperation(Operation, Generic[ArgumentsT]):
+    """A request to act on a named resource, with arguments that are sent as a JSON object."""
+
+    arguments: type[ArgumentsT]
+    """The `TypedDict` of the arguments. The route validates their values."""
+    _: KW_ONLY
+    idempotent: bool
+    """Whether the gateway may send the action again after an unknown outcome."""
+    idempotent_with: str = ""
+    """An argument that makes the action idempotent if the caller provides it."""
+
+
+class NoArguments(TypedDict):
+    """The arguments of an action that needs at most the name of its resource."""
+
+
+class ReasonArguments(TypedDict, total=False):
+    """The operator's reason for a change, which is recorded in the history."""
+
+    reason: str

@@ -1,0 +1,100 @@
+"""Operations on the cluster: status, maintenance, retention, backups and upgrades."""
+
+from typing import NotRequired, TypedDict
+
+from molecule.model.operations.base import (
+    SIGNED_IN,
+    ActionOperation,
+    NoArguments,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.processes import ProcessArguments
+from molecule.model.operations.scopes import Scope
+
+
+class MaintenanceArguments(ReasonArguments, total=False):
+    """A maintenance mode and its duration."""
+
+    mode: str
+    for_ms: int
+
+
+class PurgeArguments(TypedDict, total=False):
+    """The retention classes to purge and the minimum age of the data."""
+
+    classes: list[str]
+    older_than_ms: int
+    plan: bool
+
+
+class ReleaseProcessArguments(ProcessArguments):
+    """The options for releasing a process that is on hold after a restore.
+
+    `assume` says how to treat `once` effects that may have happened in the data-loss window:
+    `done`, `verify` or `repeat`. `triggers` also resumes the process's trigger. `verify_for_ms` is
+    how long input of unknown age is verified.
+    """
+
+    assume: str
+    triggers: NotRequired[bool]
+    verify_for_ms: NotRequired[int | None]
+
+
+GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED, redact=True)
+LIST_TOPICS = ReadOperation("topics", permission=SIGNED_IN, redact=False)
+LIST_CHANGES = ReadOperation("changes", permission="change.list", scope=Scope.FILTERED, redact=True)
+LIST_POSTMORTEMS = ReadOperation(
+    "postmortems", permission="postmortem.list", scope=Scope.FILTERED, redact=False
+)
+GET_POSTMORTEM = ReadOperation(
+    "postmortem", permission="postmortem.read", scope=Scope.FILTERED, redact=False
+)
+GET_RETENTION = ReadOperation("retention", permission="retention.read", redact=False)
+SET_MAINTENANCE = ActionOperation(
+    "maintenance", MaintenanceArguments, idempotent=True, permission="cluster.maintain", redact=True
+)
+# A retention cutoff never moves backwards, so purging is idempotent.
+PURGE_HISTORY = ActionOperation(
+    "purge", PurgeArguments, idempotent=True, permission="retention.purge", redact=False
+)
+START_BACKUP = ActionOperation(
+    "backup", NoArguments, idempotent=False, permission="backup.start", redact=False
+)
+GET_LAST_BACKUP = ActionOperation(
+    "last_backup", NoArguments, idempotent=True, permission="backup.read", redact=False
+)
+LIST_HELD_PROCESSES = ActionOperation(
+    "held",
+    NoArguments,
+    idempotent=True,
+    permission="process.list_held",
+    scope=Scope.FILTERED,
+    redact=False,
+)
+RELEASE_PROCESS = ActionOperation(
+    "release_process",
+    ReleaseProcessArguments,
+    idempotent=True,
+    permission="process.release",
+    scope=Scope.PROCESS,
+    redact=False,
+)
+GET_UPGRADE_STATUS = ActionOperation(
+    "upgrade_status", NoArguments, idempotent=True, permission="upgrade.read", redact=False
+)
+CHECK_UPGRADE = ActionOperation(
+    "upgrade_preflight",
+    NoArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="upgrade.check",
+    redact=False,
+)
+FINALIZE_UPGRADE = ActionOperation(
+    "upgrade_finalize",
+    ReasonArguments,
+    idempotent=True,
+    permission="upgrade.finalize",
+    redact=False,
+)

@@ -1,0 +1,72 @@
+"""Operations on connections and credentials."""
+
+from typing import NotRequired, TypedDict
+
+from molecule.model.operations.base import (
+    ActionOperation,
+    NoArguments,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.scopes import Scope
+
+
+class OverrideArguments(ReasonArguments, total=False):
+    """An override of a connection. `lever` is its kind, and the numbers are a rate limit."""
+
+    lever: str
+    limit: int
+    per_ms: int
+
+
+CredentialArguments = TypedDict("CredentialArguments", {"value": str, "if": NotRequired[str]})
+
+LIST_CONNECTIONS = ReadOperation(
+    "connections", whole_list=True, permission="connection.list", scope=Scope.FILTERED, redact=False
+)
+GET_CONNECTION = ReadOperation(
+    "connection", permission="connection.read", scope=Scope.ENVIRONMENT, redact=False
+)
+LIST_CREDENTIALS = ReadOperation(
+    "credentials", permission="credential.list", scope=Scope.FILTERED, redact=False
+)
+OVERRIDE_CONNECTION = ActionOperation(
+    "steer",
+    OverrideArguments,
+    idempotent=True,
+    permission="connection.override",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)
+TEST_CONNECTION = ActionOperation(
+    "test_connection",
+    NoArguments,
+    idempotent=True,
+    permission="connection.test",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)
+SET_CREDENTIAL = ActionOperation(
+    "credential_set",
+    CredentialArguments,
+    idempotent=False,
+    permission="credential.set",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)
+DELETE_CREDENTIAL = ActionOperation(
+    "credential_delete",
+    NoArguments,
+    idempotent=False,
+    permission="credential.delete",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)
+REWRAP_CREDENTIALS = ActionOperation(
+    "credential_wrap",
+    NoArguments,
+    idempotent=True,
+    permission="credential.rewrap",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)

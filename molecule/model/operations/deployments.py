@@ -1,0 +1,83 @@
+"""Operations on deployments and versions."""
+
+from typing import TypedDict
+
+from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.scopes import Scope
+
+
+class ApplyArguments(TypedDict, total=False):
+    """The options for applying files to an environment."""
+
+    settings_only: bool
+    prune: bool
+    process: str
+    instead_of: str
+    trigger_on: bool
+    folders: list[dict[str, str]]
+    """For a deployment from a hub: the version of each process to build from each folder."""
+
+
+class ActivationArguments(ReasonArguments, total=False):
+    """The version to activate, and the version that the caller expects it to replace."""
+
+    version: str
+    instead_of: str
+
+
+class PromoteArguments(ActivationArguments):
+    """The source and target environments of a promotion."""
+
+    from_environment: str
+    environment: str
+
+
+class RollbackArguments(ActivationArguments, total=False):
+    """The environment in which to roll back."""
+
+    environment: str
+
+
+GET_VERSION = ReadOperation(
+    "version", permission="version.read", scope=Scope.ANY_DEPLOYMENT, redact=False
+)
+EXPORT_FILES = ReadOperation(
+    "sources", needs_worker=True, permission="process.export", scope=Scope.ENVIRONMENT, redact=False
+)
+# Versions are identified by content, so applying is idempotent.
+APPLY = ActionOperation(
+    "apply",
+    ApplyArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.apply",
+    scope=Scope.PART_OF_ENVIRONMENT,
+    redact=False,
+)
+PLAN_APPLY = ActionOperation(
+    "plan_apply",
+    ApplyArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.plan",
+    scope=Scope.PART_OF_ENVIRONMENT,
+    redact=False,
+)
+PROMOTE = ActionOperation(
+    "promote",
+    PromoteArguments,
+    idempotent=False,
+    needs_worker=True,
+    permission="process.promote",
+    scope=Scope.PROMOTION,
+    redact=False,
+)
+ROLL_BACK = ActionOperation(
+    "rollback",
+    RollbackArguments,
+    idempotent=False,
+    needs_worker=True,
+    permission="process.rollback",
+    scope=Scope.PROCESS,
+    redact=False,
+)

@@ -1,0 +1,27 @@
+"""Requests that the gateway sends on its own behalf."""
+
+from typing import TypedDict
+
+from molecule.model.operations.base import PUBLIC, ActionOperation, ReadOperation
+
+
+class ListenerRequestArguments(TypedDict):
+    """A request to a listener that has its own authentication. The body is sent as a file."""
+
+    environment: str
+    listener: str
+    headers: dict[str, str]
+
+
+GET_HEALTH = ReadOperation("health", internal=True, permission=PUBLIC, redact=False)
+GET_METRICS = ReadOperation("metrics", internal=True, permission="metrics.read", redact=False)
+LIST_LISTENERS = ReadOperation("listeners", internal=True, permission=PUBLIC, redact=False)
+GET_CHANGE_FEED = ReadOperation("change_feed", internal=True, permission=PUBLIC, redact=False)
+AUTHENTICATE_LISTENER_REQUEST = ActionOperation(
+    "admit",
+    ListenerRequestArguments,
+    idempotent=True,
+    internal=True,
+    permission=PUBLIC,
+    redact=False,
+)

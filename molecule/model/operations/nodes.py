@@ -1,0 +1,100 @@
+"""Operations on nodes and cluster membership."""
+
+from typing import TypedDict
+
+from molecule.model.operations.base import (
+    PUBLIC,
+    ActionOperation,
+    NoArguments,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.scopes import Scope
+
+
+class DrainArguments(ReasonArguments, total=False):
+    """The time that a draining node gives its running executions."""
+
+    timeout_ms: int
+
+
+class AdmitArguments(TypedDict, total=False):
+    """The role of a joining node."""
+
+    role: str
+
+
+class JoinTokenArguments(AdmitArguments, total=False):
+    """The role that a join token grants, and its lifetime."""
+
+    lifetime_ms: int
+
+
+class JoinArguments(TypedDict):
+    """A join token's secret, and the joining node's identity and certificate signing requests."""
+
+    cluster: str
+    secret: str
+    node: str
+    role: str
+    addresses: list[str]
+    node_request: str
+    gateway_request: str
+
+
+class PreflightArguments(TypedDict):
+    """A join token's secret, and the name under which a node would join."""
+
+    secret: str
+    node: str
+
+
+class LeaveArguments(TypedDict, total=False):
+    """The operator's confirmation that the node to remove is dead."""
+
+    dead: bool
+
+
+class TransferArguments(TypedDict, total=False):
+    """The voter that should become the leader."""
+
+    to: str
+
+
+LIST_NODES = ReadOperation(
+    "nodes", whole_list=True, permission="node.list", scope=Scope.FILTERED, redact=False
+)
+GET_NODE = ReadOperation("node", permission="node.read", scope=Scope.FILTERED, redact=False)
+GET_CHECKUP = ReadOperation("checkup", permission="node.checkup", redact=False)
+LIST_CERTIFICATES = ReadOperation("certificates", permission="certificate.list", redact=False)
+PLAN_DRAIN = ActionOperation(
+    "plan_drain", NoArguments, idempotent=True, permission="node.plan_drain", redact=False
+)
+DRAIN_NODE = ActionOperation(
+    "drain", DrainArguments, idempotent=True, permission="node.drain", redact=False
+)
+UNDRAIN_NODE = ActionOperation(
+    "undrain", ReasonArguments, idempotent=True, permission="node.undrain", redact=False
+)
+GET_CA_CERTIFICATE = ActionOperation(
+    "authority", NoArguments, idempotent=True, permission=PUBLIC, redact=False
+)
+# Each membership change carries a unique name or digest, so it is idempotent.
+CREATE_JOIN_TOKEN = ActionOperation(
+    "token", JoinTokenArguments, idempotent=True, permission="node.invite", redact=False
+)
+ADMIT_NODE = ActionOperation(
+    "admit_node", AdmitArguments, idempotent=True, permission="node.admit", redact=False
+)
+JOIN_CLUSTER = ActionOperation(
+    "join", JoinArguments, idempotent=True, permission=PUBLIC, redact=False
+)
+PREFLIGHT_JOIN = ActionOperation(
+    "preflight_join", PreflightArguments, idempotent=True, permission=PUBLIC, redact=False
+)
+LEAVE_CLUSTER = ActionOperation(
+    "leave", LeaveArguments, idempotent=True, permission="node.remove", redact=False
+)
+TRANSFER_LEADERSHIP = ActionOperation(
+    "transfer", TransferArguments, idempotent=True, permission="cluster.transfer", redact=False
+)

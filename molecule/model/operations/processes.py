@@ -1,0 +1,127 @@
+"""Operations on deployed processes."""
+
+from typing import Any, TypedDict
+
+from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
+from molecule.model.operations.scopes import Scope
+
+
+class ProcessArguments(ReasonArguments, total=False):
+    """The environment of a process, which may be omitted if it is deployed in only one."""
+
+    environment: str
+
+
+class PauseArguments(ProcessArguments, total=False):
+    """The options for pausing a process. `cancel` applies only to `STOP_PROCESS`."""
+
+    cancel: bool
+
+
+class LogLevelArguments(ProcessArguments, total=False):
+    """A temporary log level and its duration."""
+
+    level: str
+    for_ms: int
+
+
+class SettleKeyArguments(ProcessArguments, total=False):
+    """The concurrency key to release."""
+
+    concurrency_key: str
+
+
+class DryRunArguments(TypedDict, total=False):
+    """The version to run, its input documents and the simulated inputs of its steps."""
+
+    environment: str
+    version: str | None
+    documents: list[Any]
+    answers: dict[str, Any] | None
+    signals: list[dict[str, Any]] | None
+    tables: dict[str, dict[str, Any]] | None
+    trigger: Any
+    at: str | int | None
+
+
+LIST_PROCESSES = ReadOperation(
+    "processes", whole_list=True, permission="process.list", scope=Scope.FILTERED, redact=True
+)
+GET_PROCESS = ReadOperation(
+    "process", permission="process.read", scope=Scope.ANY_DEPLOYMENT, redact=True
+)
+PAUSE_PROCESS = ActionOperation(
+    "pause",
+    PauseArguments,
+    idempotent=True,
+    permission="process.pause",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+FREEZE_PROCESS = ActionOperation(
+    "freeze",
+    PauseArguments,
+    idempotent=True,
+    permission="process.freeze",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+STOP_PROCESS = ActionOperation(
+    "stop",
+    PauseArguments,
+    idempotent=False,
+    permission="process.stop",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+RESUME_PROCESS = ActionOperation(
+    "resume",
+    PauseArguments,
+    idempotent=True,
+    permission="process.resume",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+SET_LOG_LEVEL = ActionOperation(
+    "log_level",
+    LogLevelArguments,
+    idempotent=True,
+    permission="process.log_level",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+SETTLE_KEY = ActionOperation(
+    "settle_key",
+    SettleKeyArguments,
+    idempotent=False,
+    permission="process.settle_key",
+    scope=Scope.PROCESS,
+    redact=True,
+)
+DELETE_PROCESS = ActionOperation(
+    "delete_process",
+    ProcessArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.delete",
+    scope=Scope.PROCESS,
+    redact=False,
+)
+PLAN_DELETE_PROCESS = ActionOperation(
+    "plan_delete_process",
+    ProcessArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.plan_delete",
+    scope=Scope.PROCESS,
+    redact=False,
+)
+# A dry run sends no effects.
+DRY_RUN = ActionOperation(
+    "dry_run",
+    DryRunArguments,
+    idempotent=True,
+    permission="process.dry_run",
+    scope=Scope.PROCESS,
+    redact=True,
+)
