@@ -5,7 +5,6 @@ Invariant: a call that may have been written to the connection fails only with `
 
 import asyncio
 import contextlib
-import itertools
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
@@ -13,6 +12,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from molecule.model.errors import LimitExceeded, LinkDown, MoleculeError, OutcomeUnknown, Overloaded
+from molecule.pending_calls import PendingCalls
 from molecule.rpc import error_codec
 from molecule.wire.v1.site_link_pb2 import LinkFrame
 
@@ -45,8 +45,9 @@ class LinkConnection:
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, limits: LinkLimits
     ) -> None:
         self._reader, self._writer, self.limits = reader, writer, limits
-        self._numbers = itertools.count(1)
-        self._waiting: dict[int, asyncio.Future[LinkFrame | None]] = {}
+        self._pending: PendingCalls[LinkFrame] = PendingCalls(
+            lambda: OutcomeUnknown("no reply arrived over the link in time")
+        )
         self._handling: set[asyncio.Task[None]] = set()
         self._close_reason = ""
         self.sent_bytes = self.received_bytes = 0
@@ -70,30 +71,22 @@ class LinkConnection:
         """End the connection at once. `run` returns the first reason given."""
         self._close_reason = self._close_reason or reason
         self._writer.transport.abort()
-        for reply in self._waiting.values():
-            if not reply.done():
-                reply.set_result(None)
+        self._pending.fail_all(
+            lambda: OutcomeUnknown(f"the link was lost during the call: {self._close_reason}")
+        )
 
     async def exchange(self, call: LinkFrame) -> LinkFrame:
         """Send a call and return the frame of its reply, waiting at most `call.within_ms`."""
         if self._close_reason:
             raise LinkDown(f"the link is closed: {self._close_reason}")
-        if len(self._waiting) >= self.limits.calls_max or self._is_congested():
+        if len(self._pending) >= self.limits.calls_max or self._is_congested():
             raise Overloaded("the link has too many unfinished calls: retry later")
-        call.number = number = next(self._numbers)
+        call.number = number = self._pending.next_number()
         self._write(call)
-        pending: asyncio.Future[LinkFrame | None] = asyncio.get_running_loop().create_future()
-        self._waiting[number] = pending
         try:
-            async with asyncio.timeout(call.within_ms / 1000):
-                reply = await pending
-        except TimeoutError:
-            raise OutcomeUnknown("no reply arrived over the link in time") from None
+            return await self._pending.add(number, call.within_ms / 1000)
         finally:
-            del self._waiting[number]
-        if reply is None:
-            raise OutcomeUnknown(f"the link was lost during the call: {self._close_reason}")
-        return reply
+            self._pending.remove(number)
 
     @property
     def backlog_bytes(self) -> int:
@@ -145,9 +138,7 @@ class LinkConnection:
         if self._close_reason:
             raise _Broken(self._close_reason)  # Buffered calls must not outlive a revocation.
         if not frame.method:
-            reply = self._waiting.get(frame.number)
-            if reply is not None and not reply.done():
-                reply.set_result(frame)
+            self._pending.resolve(frame.number, frame)
         elif self.backlog_bytes > 4 * self.limits.frame_bytes_max:
             raise _Broken("the other side sends calls, but does not read the replies")
         elif len(self._handling) >= self.limits.calls_max:

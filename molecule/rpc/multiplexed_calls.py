@@ -6,7 +6,6 @@ Invariant: if the stream breaks, a call gets a definite error only if the stream
 """
 
 import asyncio
-import itertools
 import math
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -16,13 +15,8 @@ import grpc
 from google.protobuf.message import Message
 
 from molecule.config import Limits
-from molecule.model.errors import (
-    BrokenInvariant,
-    DeadlineExceeded,
-    MoleculeError,
-    OutcomeUnknown,
-    Overloaded,
-)
+from molecule.model.errors import BrokenInvariant, MoleculeError, OutcomeUnknown, Overloaded
+from molecule.pending_calls import PendingCalls
 from molecule.rpc import error_codec, errors, interceptor
 from molecule.rpc.message_queue import MessageQueue
 
@@ -53,54 +47,30 @@ OpenStream = Callable[[AsyncIterator[Any]], AsyncIterable[Any]]
 class MultiplexedClient(Generic[RequestT, Reply]):
     """A client that sends many concurrent calls over one gRPC stream.
 
-    The `run` task must be active. After the stream breaks, the next call reopens it. The `broken`
-    callback converts a stream error or timeout to the error that callers receive.
+    The `run` task must be active. After the stream breaks, the next call reopens it.
     """
 
     def __init__(
-        self,
-        open_stream: OpenStream,
-        message_types: MessageTypes,
-        limits: Limits,
-        broken: Callable[[MoleculeError], MoleculeError] = lambda error: error,
+        self, open_stream: OpenStream, message_types: MessageTypes, limits: Limits
     ) -> None:
         self._open_stream = open_stream
         self._message_types = message_types
         self._limits = limits
-        self._broken = broken
         self._outgoing: MessageQueue[Any] = MessageQueue(limits)
         """The calls waiting to be sent. Each stream gets a new queue, because gRPC may still be
         reading from the previous one.
         """
-        self._numbers = itertools.count(1)
-        self._pending: dict[int, asyncio.Future[Reply]] = {}
+        self._pending: PendingCalls[Reply] = PendingCalls()
 
-    async def call(self, request: RequestT, *, timeout_s: float | None) -> Reply:
+    async def call(self, request: RequestT) -> Reply:
         """Send a request and return the reply, or raise the server's error."""
-        loop = asyncio.get_running_loop()
-        number = next(self._numbers)
-        future: asyncio.Future[Reply] = loop.create_future()
-        self._pending[number] = future
-        timer = None if timeout_s is None else loop.call_later(timeout_s, self._time_out, number)
-        within_ms = 0 if timeout_s is None else max(1, int(timeout_s * 1000))
-        self._outgoing.put(
-            self._message_types.call(number=number, request=request, within_ms=within_ms)
-        )
+        number = self._pending.next_number()
+        self._outgoing.put(self._message_types.call(number=number, request=request))
         try:
-            return await future
-        except asyncio.CancelledError:
-            self._outgoing.put(self._message_types.call(number=number, given_up=True))
-            raise
+            return await self._pending.add(number)
         finally:
-            if timer is not None:
-                timer.cancel()
-            self._pending.pop(number, None)
-
-    def _time_out(self, number: int) -> None:
-        future = self._pending.get(number)
-        if future is not None and not future.done():
-            future.set_exception(self._broken(DeadlineExceeded("the call timed out")))
-            self._outgoing.put(self._message_types.call(number=number, given_up=True))
+            if self._pending.remove(number):
+                self._outgoing.put(self._message_types.call(number=number, given_up=True))
 
     async def run(self) -> None:
         """Send calls and dispatch responses until cancelled."""
@@ -119,20 +89,18 @@ class MultiplexedClient(Generic[RequestT, Reply]):
                 # gRPC also raises CancelledError when the channel is closed under the stream.
                 if is_cancelled():
                     raise
-            outgoing.end()
-            self._outgoing = MessageQueue(self._limits)
-            for future in self._pending.values():
-                if not future.done():
-                    future.set_exception(self._broken(error))
+            self._on_stream_end(error)
+
+    def _on_stream_end(self, error: MoleculeError) -> None:
+        self._outgoing.end()
+        self._outgoing = MessageQueue(self._limits)
+        self._pending.fail_all(lambda: error)
 
     def _dispatch_response(self, answer: Any) -> None:
-        future = self._pending.get(answer.number)
-        if future is None or future.done():
-            return
         if answer.error:
-            future.set_exception(error_codec.decode_error(answer.error))
+            self._pending.fail(answer.number, error_codec.decode_error(answer.error))
         else:
-            future.set_result(answer.reply)
+            self._pending.resolve(answer.number, answer.reply)
 
     async def _outgoing_batches(
         self, calls: Sequence[Any], outgoing: MessageQueue[Any]

@@ -37,7 +37,7 @@ class ProposalStreams:
                 lambda outgoing: self._stub(node).Proposals(outgoing), _MESSAGE_TYPES, self._limits
             )
             self._new.put_nowait(calls)
-        return await calls.call(request, timeout_s=None)
+        return await calls.call(request)
 
     async def run(self) -> None:
         """Run all streams until cancelled."""

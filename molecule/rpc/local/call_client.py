@@ -5,7 +5,6 @@ Invariant: a transport failure is a definite error only if the request was never
 
 import asyncio
 import enum
-import itertools
 import struct
 from collections.abc import Awaitable, Callable
 from typing import Final
@@ -13,6 +12,7 @@ from typing import Final
 from google.protobuf.message import Message
 
 from molecule.model.errors import OutcomeUnknown
+from molecule.pending_calls import PendingCalls
 from molecule.rpc.error_codec import decode_error
 from molecule.rpc.local.frames import FrameConnection
 
@@ -42,28 +42,23 @@ class CallClient:
         self._connect = connect
         self._connecting = asyncio.Lock()
         self._connection: FrameConnection | None = None
-        self._numbers = itertools.count(1)
-        self._pending: dict[int, asyncio.Future[bytes]] = {}
+        self._pending: PendingCalls[bytes] = PendingCalls(lambda: OutcomeUnknown(_TIMED_OUT))
 
     async def call(self, method: Method, request: Message, *, timeout_s: float) -> bytes:
         """Send a request and return the serialized reply, or raise the node's error."""
-        loop = asyncio.get_running_loop()
         connection = self._connection
         if connection is None or connection.is_congested:
+            loop = asyncio.get_running_loop()
             deadline_s = loop.time() + timeout_s
             connection = await self._wait_until_writable(deadline_s)
             timeout_s = deadline_s - loop.time()
-        number = next(self._numbers)
+        number = self._pending.next_number()
         header = REQUEST_HEADER.pack(number, method, timeout_s)
         connection.send(request.SerializeToString(), header=header)
-        future: asyncio.Future[bytes] = loop.create_future()
-        self._pending[number] = future
-        timer = loop.call_later(timeout_s, _time_out, future)
         try:
-            return await future
+            return await self._pending.add(number, timeout_s)
         finally:
-            timer.cancel()
-            if self._pending.pop(number, None) is not None:
+            if self._pending.remove(number):
                 connection.send(REQUEST_HEADER.pack(number, Method.CANCEL, 0))
 
     def close(self) -> None:
@@ -86,25 +81,14 @@ class CallClient:
 
     def _on_response(self, frame: bytes) -> None:
         number, is_error = RESPONSE_HEADER.unpack_from(frame)
-        future = self._pending.pop(number, None)
-        if future is None or future.done():
-            return
         payload = frame[RESPONSE_HEADER.size :]
         if is_error:
-            future.set_exception(decode_error(payload))
+            self._pending.fail(number, decode_error(payload))
         else:
-            future.set_result(payload)
+            self._pending.resolve(number, payload)
 
     def _on_close(self) -> None:
         self._connection = None
-        pending, self._pending = self._pending, {}
-        for future in pending.values():
-            if not future.done():
-                future.set_exception(
-                    OutcomeUnknown("the connection to the node process was lost during the request")
-                )
-
-
-def _time_out(future: asyncio.Future[bytes]) -> None:
-    if not future.done():
-        future.set_exception(OutcomeUnknown(_TIMED_OUT))
+        self._pending.fail_all(
+            lambda: OutcomeUnknown("the connection to the node process was lost during the request")
+        )

@@ -6,14 +6,12 @@ Invariant: when the stream ends, every waiting call fails and `run` returns, so 
 """
 
 import asyncio
-import itertools
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Sequence
-from typing import Final, Protocol
+from typing import Protocol
 
 from molecule.model.errors import OutcomeUnknown
+from molecule.pending_calls import PendingCalls
 from molecule.wire.v1 import worker_pb2 as w
-
-_ENDED: Final = "the stream to the node process ended"
 
 OpenStream = Callable[[AsyncIterator[Sequence[w.FromWorker]]], AsyncIterable[Sequence[w.ToWorker]]]
 """Opens the bidirectional stream, which carries batches of messages."""
@@ -36,13 +34,12 @@ class NodeStream:
 
     def __init__(self, outgoing: Outgoing) -> None:
         self._outgoing = outgoing
-        self._numbers = itertools.count(1)
-        self._waiting: dict[int, asyncio.Future[w.CallAnswer]] = {}
+        self._pending: PendingCalls[w.CallAnswer] = PendingCalls()
         self._has_ended = False
 
     def send(self, message: w.FromWorker) -> None:
         """Send a message without expecting a reply."""
-        message.number = next(self._numbers)
+        message.number = self._pending.next_number()
         self._outgoing.put(message)
 
     async def call(self, message: w.FromWorker) -> w.CallAnswer:
@@ -54,14 +51,13 @@ class NodeStream:
 
     def start_call(self, message: w.FromWorker) -> asyncio.Future[w.CallAnswer]:
         """Send a message now, and return a future for the reply that need not be awaited."""
-        future: asyncio.Future[w.CallAnswer] = asyncio.get_running_loop().create_future()
+        message.number = number = self._pending.next_number()
+        future = self._pending.add(number)
         if self._has_ended:
-            _fail(future)
-            return future
-        message.number = number = next(self._numbers)
-        self._waiting[number] = future
-        future.add_done_callback(lambda _: self._waiting.pop(number, None))
-        self._outgoing.put(message)
+            self._pending.fail(number, _ended_error())
+        else:
+            future.add_done_callback(lambda _: self._pending.remove(number))
+            self._outgoing.put(message)
         return future
 
     async def run(
@@ -73,28 +69,18 @@ class NodeStream:
             async for messages in open_stream(self._messages()):
                 for message in messages:
                     if message.WhichOneof("kind") == "answer":
-                        self._on_answer(message.answer)
+                        answer = message.answer
+                        self._pending.resolve(answer.number, answer)
                     else:
                         handle(message)
         finally:
             self._has_ended = True
-            waiting, self._waiting = self._waiting, {}
-            for future in waiting.values():
-                if not future.done():
-                    _fail(future)
-
-    def _on_answer(self, answer: w.CallAnswer) -> None:
-        future = self._waiting.get(answer.number)
-        if future is not None and not future.done():
-            future.set_result(answer)
+            self._pending.fail_all(_ended_error)
 
     async def _messages(self) -> AsyncIterator[Sequence[w.FromWorker]]:
         while True:
             yield await self._outgoing.take()
 
 
-def _fail(future: asyncio.Future[w.CallAnswer]) -> None:
-    future.set_exception(OutcomeUnknown(_ENDED))
-    # Mark the exception as retrieved, since a caller that was cancelled or never waited will not
-    # read it.
-    future.exception()
+def _ended_error() -> OutcomeUnknown:
+    return OutcomeUnknown("the stream to the node process ended")
