@@ -1,1 +1,1 @@
-"""The gRPC services that the gateway and other nodes call."""
+"""The services that the gateway and other nodes call."""

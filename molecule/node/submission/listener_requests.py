@@ -7,7 +7,7 @@ table cannot admit a caller under old rules.
 """
 
 import hashlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
 import orjson
@@ -174,6 +174,12 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
         return limited if key_or_batch_created_at_ms(key) is None else key
     is_own = (known.environment, known.process) == (request.environment, request.process)
     return key if is_own else limited
+
+
+def known_keys(state: ClusterState, request: d.SubmitRequest, actor: Actor) -> Iterator[bool]:
+    """Yield, for each submission, whether its idempotency key has already been accepted."""
+    for submission in request.submissions:
+        yield effective_key(state, request, actor, submission.idempotency_key) in state.keys
 
 
 def limited_caller_key(environment: str, process: str, key: str) -> str:

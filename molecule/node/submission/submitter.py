@@ -10,13 +10,13 @@ import hashlib
 import secrets
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
-from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
@@ -32,13 +32,13 @@ from molecule.model.errors import (
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime import overload
-from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import attachments, promotion_rules
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission import large_inputs, listener_requests
+from molecule.node.submission.results import SubmissionResult, command_result
 from molecule.node.submission.saturation import is_saturated
 from molecule.rpc import large_payloads
 from molecule.scheduler import placement_hint
@@ -52,19 +52,6 @@ Speculate = Callable[[c.SubmitExecution, Version, int], Awaitable[c.Command | No
 
 _YIELD_EVERY = 100
 """The number of submissions converted to commands before yielding to the event loop."""
-
-
-@dataclass(frozen=True, slots=True)
-class SubmissionResult:
-    """The result of one submission: an execution ID or an error."""
-
-    execution: str = ""
-    repeated_key: bool = False
-    idempotency_key: str = ""
-    """The idempotency key that the process derived, if it replaced the caller's key."""
-    refusal: MoleculeError | None = None
-    completed: c.EndAttempt | None = None
-    """The result, if the command that accepted the execution also completed it."""
 
 
 def new_execution_id(now_ms: int) -> str:
@@ -302,7 +289,7 @@ class Submitter:
                 break
             index = result.index
             results.extend(
-                _command_result(command, outcome)
+                command_result(command, outcome)
                 for command, outcome in zip(part, result.outcomes, strict=True)
             )
             full = next(
@@ -382,9 +369,7 @@ class Submitter:
         """Return whether a submission in the request may have a known idempotency key."""
         state = self._state()
         return listener_requests.derives_keys(state, request) or any(
-            listener_requests.effective_key(state, request, actor, item.idempotency_key)
-            in state.keys
-            for item in request.submissions
+            listener_requests.known_keys(state, request, actor)
         )
 
     def _check_quota(self, actor: Actor, request: d.SubmitRequest, environment: str) -> None:
@@ -492,31 +477,3 @@ class Submitter:
             expires_at_ms=1 if is_repeat else submission.expires_at_ms,
             came_at_ms=submission.came_at_ms,
         )
-
-
-def _command_result(command: c.Command, outcome: Outcome) -> SubmissionResult:
-    if not command.HasField("submit_completed"):
-        return submission_result(command.submit_execution, outcome)
-    completed, facts = command.submit_completed, outcome.facts
-    # After a repeated proposal, the execution may have completed with the result of another run.
-    if facts.get("state") == ExecutionState.COMPLETED and not facts.get("repeated"):
-        return SubmissionResult(completed.submission.execution, completed=completed.end)
-    return submission_result(completed.submission, outcome)
-
-
-def submission_result(command: c.SubmitExecution, outcome: Outcome) -> SubmissionResult:
-    """Return the result of a submission, given the outcome of its command."""
-    if isinstance(outcome, Applied):
-        first = str(outcome.facts.get("execution", command.execution))
-        # A retried proposal finds its own execution ID, so only a different ID means a repeated
-        # key.
-        return SubmissionResult(first, repeated_key=first != command.execution)
-    refusal = rejections.rejection_error(
-        outcome,
-        default_error=Unavailable,
-        key=command.idempotency_key,
-        execution=command.execution,
-        process=command.process,
-        environment=command.environment,
-    )
-    return SubmissionResult(refusal=refusal)

@@ -26,7 +26,7 @@ from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
-from molecule.node.submission.refused_result import refused_result
+from molecule.node.submission.results import SubmissionResult, refused_result
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
@@ -126,7 +126,7 @@ class VolatileDispatcher:
 
     async def submit(
         self, actor: Actor, request: d.SubmitRequest, wait_ms: int
-    ) -> d.SubmitReply | None:
+    ) -> list[SubmissionResult] | None:
         """Run the submissions and return their results.
 
         If the process is not volatile, do nothing and return None.
@@ -147,10 +147,10 @@ class VolatileDispatcher:
             for item in request.submissions
         ]
         if len(pending) == 1:
-            return d.SubmitReply(results=[await self._first_response(pending[0])])
+            return [SubmissionResult(volatile=await self._first_response(pending[0]))]
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(self._first_response(item)) for item in pending]
-        return d.SubmitReply(results=[task.result() for task in tasks])
+        return [SubmissionResult(volatile=task.result()) for task in tasks]
 
     def _validate(self, request: d.SubmitRequest, wait_ms: int) -> None:
         name = request.process
@@ -240,13 +240,13 @@ class VolatileDispatcher:
                 report = await self._run_with_retries(pending, forward_reply)
         except MoleculeError as refused:
             self._metrics.ended(process, "refused")
-            return _rejection_result(refused)
+            return refused_result(refused, volatile=True)
         except asyncio.CancelledError:
             self._metrics.ended(process, "given_up")
             raise
         if report.refused:
             self._metrics.ended(process, "refused")
-            return _rejection_result(InvalidInput(report.refused))
+            return refused_result(InvalidInput(report.refused), volatile=True)
         if report.error_code == "timeout" and pending.is_caller_deadline:
             report.error_code = DeadlineExceeded.code
             report.error = "the caller's wait expired, so the volatile execution was stopped"
@@ -406,10 +406,6 @@ def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.Sub
     if report.HasField("answer"):
         result.answer.CopyFrom(report.answer)
     return result
-
-
-def _rejection_result(error: MoleculeError) -> d.SubmitResult:
-    return refused_result(error, volatile=True)
 
 
 def _history_record(

@@ -69,6 +69,7 @@ from molecule.node.replication.replica import Replica
 from molecule.node.retention.operator_api import RetentionApi
 from molecule.node.services import gateway_calls
 from molecule.node.services.gateway_service import GatewayService, Health
+from molecule.node.services.submission_pipeline import SubmissionPipeline
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
@@ -200,7 +201,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         guard=guard,
         relay=hybrid.build_relay(guard),
         background=(audit.run, hybrid.run),
-        submitter=deps.submit,
+        pipeline=_build_pipeline(deps, guard, queries),
         actions=_build_actions(
             deps,
             sources,
@@ -215,18 +216,30 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         queries=queries,
         bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
         replica=deps.replica,
-        store=deps.store,
-        payloads=deps.payloads,
         health=deps.health,
         metrics=deps.metrics.render,
         notifier=_build_notifier(deps, routes),
-        until_applied=deps.until_applied,
-        limits=deps.config.limits,
         age_s=deps.age_s,
-        majority=deps.majority,
-        volatile=deps.volatile.build_dispatcher(deps.submit).submit,
     )
     return service
+
+
+def _build_pipeline(
+    deps: GatewayDependencies, guard: RequestGuard, queries: QueryRouter
+) -> SubmissionPipeline:
+    return SubmissionPipeline(
+        guard=guard,
+        submitter=deps.submit,
+        queries=queries,
+        replica=deps.replica,
+        store=deps.store,
+        payloads=deps.payloads,
+        barrier=_build_barrier(deps),
+        until_applied=deps.until_applied,
+        limits=deps.config.limits,
+        volatile=deps.volatile.build_dispatcher(deps.submit).submit,
+        majority=deps.majority,
+    )
 
 
 def _build_hybrid_context(

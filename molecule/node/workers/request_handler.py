@@ -36,7 +36,8 @@ from molecule.node.clocks.cluster_clock import boottime_us, wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import wire_conversion
 from molecule.node.replication.forwarder import Forwarder
-from molecule.node.submission.submitter import new_execution_id, submission_result
+from molecule.node.submission.results import submission_result
+from molecule.node.submission.submitter import new_execution_id
 from molecule.node.workers.connection_gates import ConnectionGates
 from molecule.node.workers.gate_reports import RemoteGates
 from molecule.scheduler import disk_pressure

@@ -37,6 +37,7 @@ from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
+from molecule.node.services.submission_pipeline import SubmissionPipeline
 from molecule.node.submission.submitter import Speculate, Submitter
 from molecule.rpc.certificates import KeyPair
 from molecule.rpc.document_service import MissingDocuments
@@ -118,21 +119,30 @@ class GatewayFixture:
         self.approvals = ApprovalActions(
             forwarder=node.forwarder, reads=reads.approvals, limits=limits
         )
-        self.service = GatewayService(
-            guard=RequestGuard(
-                Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
-                Authorizer(reads.locator, self._catch_up),
-            ),
+        guard = RequestGuard(
+            Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
+            Authorizer(reads.locator, self._catch_up),
+        )
+        actions = self._actions(node, reads, submit)
+        self.pipeline = SubmissionPipeline(
+            guard=guard,
             submitter=submit,
-            actions=self._actions(node, reads, submit),
             queries=reads,
             replica=node.replica,
             store=node.store,
             payloads=node.payloads,
-            health=lambda: {"ready": True},
-            metrics=lambda _form: b"molecule_build_info 1\n",
+            barrier=actions.barrier,
             until_applied=self._until_applied,
             limits=limits,
+        )
+        self.service = GatewayService(
+            guard=guard,
+            pipeline=self.pipeline,
+            actions=actions,
+            queries=reads,
+            replica=node.replica,
+            health=lambda: {"ready": True},
+            metrics=lambda _form: b"molecule_build_info 1\n",
         )
 
     def _actions(self, node: OneNode, reads: QueryRouter, submit: Submitter) -> ActionRouter:

@@ -14,7 +14,7 @@ from molecule.model.encoding import payload
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
-from molecule.node.submission.submitter import SubmissionResult
+from molecule.node.submission.results import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.simulation.clients import Tally

@@ -32,8 +32,9 @@ from molecule.node.replication.command_permissions import check_sender
 from molecule.node.replication.forwarder import Commands, Forwarder
 from molecule.node.replication.proposer import GroupResult, Proposer
 from molecule.node.submission.dispatch_step_handler import Dispatcher
+from molecule.node.submission.results import SubmissionResult
 from molecule.node.submission.speculator import Speculator
-from molecule.node.submission.submitter import SubmissionResult, Submitter
+from molecule.node.submission.submitter import Submitter
 from molecule.node.workers.connection_gates import ConnectionGates
 from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
 from molecule.node.workers.streams import WorkerStreams

@@ -47,12 +47,8 @@ from molecule.node.queries.router import QueryRouter
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission import large_inputs
-from molecule.node.submission.submitter import (
-    AskWorker,
-    Submitter,
-    new_execution_id,
-    submission_result,
-)
+from molecule.node.submission.results import submission_result
+from molecule.node.submission.submitter import AskWorker, Submitter, new_execution_id
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d

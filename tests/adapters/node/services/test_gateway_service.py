@@ -15,7 +15,7 @@ from molecule.model.errors import (
     StorageFull,
     Unauthenticated,
 )
-from molecule.node.submission.submitter import SubmissionResult
+from molecule.node.submission.results import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
@@ -105,13 +105,13 @@ async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path:
 async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out(
     tmp_path: Path,
 ) -> None:
-    async def ended(_actor, _request: d.SubmitRequest, _wait_ms: int) -> d.SubmitReply:
+    async def ended(_actor, _request: d.SubmitRequest, _wait_ms: int) -> list[SubmissionResult]:
         done = d.SubmitResult(state="COMPLETED", result=b'["done"]')
-        return d.SubmitReply(results=[done, done])
+        return [SubmissionResult(volatile=done)] * 2
 
     async with one_node(tmp_path, Limits(document_bytes_max=10)) as node:
         gateway = GatewayFixture(node)
-        gateway.service._volatile = ended
+        gateway.pipeline._volatile = ended
         results = (await gateway.service.submit(d.SubmitRequest(credentials=ADMIN), 60.0)).results
     assert [one.error_code for one in results] == ["", "limit_exceeded"]
 
@@ -210,7 +210,7 @@ async def test_a_part_of_a_batch_that_is_not_known_here_yet_is_not_refused_for_c
         )
         return [SubmissionResult("e1"), known], 0
 
-    monkeypatch.setattr(gateway.service._submitter, "submit", submit)
+    monkeypatch.setattr(gateway.submitter, "submit", submit)
     request = d.SubmitRequest(credentials=ADMIN, process="orders", submissions=[d.Submission()] * 2)
     results = (await gateway.service.submit(request, 60.0)).results
     assert [(one.execution, one.refused_code) for one in results] == [("e1", ""), ("e2", "")]
@@ -227,7 +227,7 @@ async def test_a_part_that_may_be_accepted_by_now_is_not_refused_for_certain(
             raise OutcomeUnknown("ask again")
         return [SubmissionResult("e1"), SubmissionResult(refusal=StorageFull("full"))], 0
 
-    monkeypatch.setattr(gateway.service._submitter, "submit", submit)
+    monkeypatch.setattr(gateway.submitter, "submit", submit)
     request = d.SubmitRequest(credentials=ADMIN, process="orders", submissions=[d.Submission()] * 2)
     with pytest.raises(OutcomeUnknown):
         await gateway.service.submit(request, 60.0)

@@ -303,7 +303,7 @@ async def test_a_change_during_the_run_discards_the_result(
     async with started(tmp_path, MAP) as node:
         node.during_run = lambda: node.node.commit_command(**change)
         node.node.replica._listeners.remove(node._start_assigned)
-        node.service._completions._limits = Limits(wait_ms_max=1)
+        node.service._pipeline._completions._limits = Limits(wait_ms_max=1)
         try:
             result = await node.submit()
         except MoleculeError as error:

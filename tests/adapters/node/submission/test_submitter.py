@@ -29,7 +29,8 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission import submitter
-from molecule.node.submission.submitter import SubmissionResult, Submitter, submission_result
+from molecule.node.submission.results import SubmissionResult, submission_result
+from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w

@@ -29,7 +29,8 @@ from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
-from molecule.node.submission.submitter import SubmissionResult
+from molecule.node.services.submission_pipeline import SubmissionPipeline
+from molecule.node.submission.results import SubmissionResult, refused_result
 from molecule.wire.v1 import door_pb2 as d
 
 
@@ -39,11 +40,14 @@ class Parts:
     handlers = MappingProxyType({})
 
     def __init__(self) -> None:
-        self.refusals: list[MoleculeError] = []
+        self.refusals: list[MoleculeError | None] = []
         self.reading: MoleculeError | None = None
         self.said: list[str] = []
         self.state = ClusterState()
         self.is_behind = False
+        self.results = [SubmissionResult("e1")]
+        self.is_volatile = False
+        self.catch_up_error: MoleculeError | None = None
 
     def add_listener(self, _listener: object) -> None:
         return
@@ -56,12 +60,17 @@ class Parts:
 
     async def submit(self, *_request: Any, within_s: float) -> tuple[list[SubmissionResult], int]:
         self.said.append("submit")
-        if self.refusals:
-            raise self.refusals.pop(0)
-        return [SubmissionResult("e1")], 1
+        if self.refusals and (refusal := self.refusals.pop(0)) is not None:
+            raise refusal
+        return self.results, 1
+
+    async def run_volatile(self, *_request: Any) -> list[SubmissionResult] | None:
+        return self.results if self.is_volatile else None
 
     async def catch_up(self) -> None:
         self.said.append("read_behind")
+        if self.catch_up_error is not None:
+            raise self.catch_up_error
 
     async def until_applied(self, _index: int) -> None:
         self.said.append("until_applied")
@@ -84,18 +93,27 @@ class Parts:
 def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
     barrier = ReadBarrier(parts.catch_up, 5.0)
-    return GatewayService(
-        guard=RequestGuard(anything, Authorizer()),
+    guard = RequestGuard(anything, Authorizer())
+    pipeline = SubmissionPipeline(
+        guard=guard,
         submitter=anything,
-        actions=ActionRouter((), barrier=barrier, read=parts.read),
         queries=anything,
         replica=anything,
         store=anything,
         payloads=anything,
-        health=dict,
-        metrics=lambda _form: b"",
+        barrier=barrier,
         until_applied=parts.until_applied,
         limits=Limits(),
+        volatile=parts.run_volatile,
+    )
+    return GatewayService(
+        guard=guard,
+        pipeline=pipeline,
+        actions=ActionRouter((), barrier=barrier, read=parts.read),
+        queries=anything,
+        replica=anything,
+        health=dict,
+        metrics=lambda _form: b"",
         age_s=lambda: age_s,
     )
 
@@ -130,6 +148,50 @@ async def test_a_copy_that_stays_behind_hides_nobody_that_was_accepted() -> None
     async with asyncio.timeout(10):
         reply = await make_service(parts).submit(asked, 0.25)
     assert reply.results[0].execution == "e1"
+
+
+@pytest.mark.parametrize("refusal", [Overloaded("too many open executions"), NoLeader("no leader")])
+async def test_a_refusal_that_a_lagging_replica_cannot_cause_is_not_retried(
+    refusal: MoleculeError,
+) -> None:
+    parts = Parts()
+    parts.refusals = [refusal]
+    with pytest.raises(type(refusal)):
+        await submitted(parts)
+    assert parts.said == ["submit"]
+
+
+async def test_a_refusal_after_catching_up_is_final() -> None:
+    parts = Parts()
+    parts.refusals = [NotFound("no process echo"), StorageFull("full")]
+    with pytest.raises(StorageFull):
+        await submitted(parts)
+    assert parts.said == ["submit", "read_behind", "submit"]
+
+
+@pytest.mark.parametrize("catch_up_error", [None, OutcomeUnknown("the link broke")])
+async def test_a_partly_accepted_batch_is_reported_if_its_second_attempt_accepts_nothing(
+    catch_up_error: MoleculeError | None,
+) -> None:
+    parts = Parts()
+    parts.results.append(SubmissionResult(refusal=StorageFull("full")))
+    parts.refusals, parts.catch_up_error = [None, NoLeader("no leader")], catch_up_error
+    results = (await submitted(parts)).results
+    assert [(one.execution, one.refused_code) for one in results] == [
+        ("e1", ""),
+        ("", StorageFull.code),
+    ]
+
+
+async def test_a_partly_refused_volatile_batch_does_not_run_again() -> None:
+    parts = Parts()
+    expected = [
+        d.SubmitResult(execution="v1", state="COMPLETED", volatile=True),
+        refused_result(InMaintenance("closed"), volatile=True),
+    ]
+    parts.results, parts.is_volatile = [SubmissionResult(volatile=one) for one in expected], True
+    assert list((await submitted(parts)).results) == expected
+    assert parts.said == []
 
 
 async def test_a_failure_after_acceptance_is_never_definite() -> None:

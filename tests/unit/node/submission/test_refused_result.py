@@ -7,7 +7,7 @@ from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.model.errors import InvalidInput
 from molecule.node.replication.rejections import rejection_error
-from molecule.node.submission.refused_result import refused_result
+from molecule.node.submission.results import refused_result
 
 
 @pytest.mark.parametrize(

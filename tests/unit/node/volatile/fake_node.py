@@ -191,13 +191,13 @@ class Node:
         running = asyncio.create_task(self.dispatcher.run())
         await asyncio.sleep(0)
         try:
-            reply = await self.dispatcher.submit(ADMIN, request, wait_ms)
+            results = await self.dispatcher.submit(ADMIN, request, wait_ms)
             await asyncio.sleep(0)
         finally:
             running.cancel()
             await asyncio.gather(running, return_exceptions=True)
-        assert reply is not None
-        return list(reply.results)
+        assert results is not None
+        return [result.volatile for result in results if result.volatile is not None]
 
     def counts(self, name: str) -> dict[str, float]:
         text = self.metrics.render().decode()

@@ -1,0 +1,248 @@
+"""Take a submission from the gateway's request to its reply.
+
+Every submission passes through the same stages:
+
+1. The retry of a finished execution is filled in with that execution's process and input.
+2. The caller is authenticated and authorized.
+3. A volatile process runs at once. Other submissions are committed, and a pure process may run
+   first. If a lagging replica may have caused a refusal, stages 2 and 3 are repeated once.
+4. The results become the reply, which waits for unfinished executions if the caller asked for that.
+
+Invariant: once a submission may have been accepted, no error that is raised is definite.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterable
+
+from molecule.access.policy import ADMIN, Actor
+from molecule.config import Limits
+from molecule.model.errors import (
+    InMaintenance,
+    MoleculeError,
+    NoLeader,
+    NotFound,
+    OutcomeUnknown,
+    Overloaded,
+    StorageFull,
+)
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.base import SUBMIT
+from molecule.model.runtime import overload
+from molecule.node.access.request_guard import RequestGuard
+from molecule.node.actions.executions.execution_retry import RetryBuilder
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries.executions.completion_waiter import CompletionWaiter, omit_documents
+from molecule.node.queries.router import QueryRouter
+from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.node.replication.replica import Replica
+from molecule.node.submission import listener_requests
+from molecule.node.submission.majority_check import MajorityCheck
+from molecule.node.submission.results import SubmissionResult
+from molecule.node.submission.submitter import Submitter
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import door_pb2 as d
+
+_RESPONSE_MARGIN_MS = 250
+"""The part of a call's deadline that is reserved for sending the response."""
+
+SubmitVolatile = Callable[[Actor, d.SubmitRequest, int], Awaitable[list[SubmissionResult] | None]]
+"""A callback that runs the submissions of a volatile process, given the longest wait in ms. It
+returns None if the process is durable.
+"""
+
+
+class SubmissionPipeline:
+    """Accepts the submissions that this cluster runs itself, and waits for their results."""
+
+    def __init__(
+        self,
+        *,
+        guard: RequestGuard,
+        submitter: Submitter,
+        queries: QueryRouter,
+        replica: Replica,
+        store: StateStore,
+        payloads: PayloadStore,
+        barrier: ReadBarrier,
+        until_applied: Callable[[int], Awaitable[None]],
+        limits: Limits,
+        volatile: SubmitVolatile | None = None,
+        majority: MajorityCheck | None = None,
+    ) -> None:
+        self._guard, self._majority, self._queries = guard, majority, queries
+        self._submitter, self._volatile = submitter, volatile
+        self._replica, self._barrier, self._until_applied = replica, barrier, until_applied
+        self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
+        self._completions = CompletionWaiter(
+            replica=replica, reads=queries, store=store, payloads=payloads, limits=limits
+        )
+        self._results_bytes_max = limits.document_bytes_max
+
+    async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
+        """Accept the submissions and, if requested, wait for them to finish."""
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + left_s
+        if request.retry_of:
+            request = await self._fill_in_retry(request)
+        wait_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
+        results, index = await self._accept_with_catch_up(request, wait_ms)
+        reply, listens = d.SubmitReply(), bool(request.listener)
+        for result in results:
+            result.add_to(reply, listens=listens)
+        if results[0].volatile is not None:
+            _limit_result_size(reply.results, self._results_bytes_max)
+        elif results[0].completed is not None:
+            # The caller's next read on this node must show the execution.
+            with contextlib.suppress(MoleculeError):
+                await self._wait_until_applied(index, request.wait_ms, deadline_s)
+        else:
+            try:
+                if request.wait_ms:
+                    # This replica may not have applied the submissions yet. If it stays behind, the
+                    # caller at least learns that they were accepted.
+                    await self._wait_until_applied(index, request.wait_ms, deadline_s)
+                wait_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
+                # The results are filled in place, which saves copying their documents.
+                unfinished = list(reply.results)
+                await self._completions.wait(unfinished, wait_ms, accepted=True, listens=listens)
+            except MoleculeError as error:
+                raise OutcomeUnknown(
+                    "the submission was accepted, but its result cannot be read right now: "
+                    f"{error.message}"
+                ) from error
+        return reply
+
+    async def wait_for(
+        self, actor: Actor, request: d.AwaitRequest, deadline_s: float
+    ) -> d.AwaitReply:
+        """Wait for executions that were accepted earlier, and return their status."""
+        state = self._replica.state
+        ids = map(ExecutionId, request.executions)
+        if not all(execution in state.executions or execution in state.ended for execution in ids):
+            # It was either just accepted through another node, or never existed.
+            await self._barrier.catch_up()
+        reply = d.AwaitReply()
+        results = [reply.results.add(execution=execution) for execution in request.executions]
+        wait_ms = _clamp_wait(request.wait_ms, deadline_s - asyncio.get_running_loop().time())
+        await self._completions.wait(results, wait_ms, accepted=False)
+        await self._guard.payloads.filter_results(actor, results)
+        return reply
+
+    async def authenticate_caller(self, request: d.ActRequest) -> None:
+        """Verify the credentials sent to a listener that uses `hmac` or `basic` authentication."""
+        try:
+            await self._submitter.authenticate_caller(request)
+        except NotFound:
+            # A deployment made through another node may not be applied here yet.
+            await self._barrier.catch_up()
+            await self._submitter.authenticate_caller(request)
+
+    async def _fill_in_retry(self, request: d.SubmitRequest) -> d.SubmitRequest:
+        actor = await self._guard.check_executions(request.credentials, SUBMIT, [request.retry_of])
+        # The original execution may have just finished on another node.
+        await self._barrier.catch_up()
+        original = await self._queries.locator.execution(request.retry_of)
+        is_known = False
+        if original is not None:
+            target = d.SubmitRequest(environment=original.environment, process=original.process)
+            target.submissions.extend(request.submissions)
+            is_known = all(listener_requests.known_keys(self._replica.state, target, actor))
+        return await self._retries.build_request(request, is_known=is_known)
+
+    async def _accept_with_catch_up(
+        self, request: d.SubmitRequest, wait_ms: int
+    ) -> tuple[list[SubmissionResult], int]:
+        """Accept, and retry after catching up if a lagging replica may have caused a refusal.
+
+        A deployment, or a submission with the same key, may have gone through another node and not
+        be applied here yet.
+        """
+        first = None
+        try:
+            first = await self._accept(request, wait_ms)
+        except MoleculeError as error:
+            if not _may_be_stale_error(error):
+                raise
+        if first is not None and not any(map(_may_be_stale_refusal, first[0])):
+            return first
+        try:
+            await self._barrier.catch_up()
+            return await self._accept(request, wait_ms)
+        except MoleculeError as error:
+            # The first results still hold only if the second attempt definitely accepted nothing.
+            if first is None or not error.definite:
+                raise
+            return first
+
+    async def _accept(
+        self, request: d.SubmitRequest, wait_ms: int
+    ) -> tuple[list[SubmissionResult], int]:
+        """Submit once, and return the results with the log index from which they are visible."""
+        try:
+            actor = await listener_requests.submitting_actor(
+                self._replica.state, request, self._guard.authenticator
+            )
+        except NoLeader as error:
+            # The caller's rights are unknown, so look for the keys in every scope.
+            self._raise_if_accepted_earlier(ADMIN, request, error)
+            raise
+        self._guard.authorizer.authorize_submission(actor, request)
+        if self._volatile is not None:
+            results = await self._volatile(actor, request, wait_ms)
+            if results is not None:
+                return results, 0
+        within_s = self._barrier.within_s
+        if self._majority is not None:
+            try:
+                await self._majority.wait(wait_ms / 1000 if request.wait_ms else within_s)
+            except NoLeader as error:
+                self._raise_if_accepted_earlier(actor, request, error)
+                raise
+        return await self._submitter.submit(actor, request, within_s=within_s)
+
+    def _raise_if_accepted_earlier(
+        self, actor: Actor, request: d.SubmitRequest, error: NoLeader
+    ) -> None:
+        if any(listener_requests.known_keys(self._replica.state, request, actor)):
+            # A definite error would tell the caller that its accepted submission never ran.
+            raise OutcomeUnknown(
+                "the idempotency key was accepted earlier, but its execution cannot be "
+                f"confirmed: {error.message}"
+            ) from None
+
+    async def _wait_until_applied(self, index: int, wait_ms: int, deadline_s: float) -> None:
+        if self._replica.state.index >= index:
+            return
+        left_ms = _clamp_wait(wait_ms, deadline_s - asyncio.get_running_loop().time())
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(left_ms / 1000):
+                await self._until_applied(index)
+
+
+def _clamp_wait(wait_ms: int, left_s: float) -> int:
+    """Shorten the wait so that the response still fits within the call's deadline."""
+    return min(wait_ms, max(0, int(left_s * 1000) - _RESPONSE_MARGIN_MS))
+
+
+def _may_be_stale_error(error: MoleculeError) -> bool:
+    """Return whether a replica that lacks a deployment or a key may have raised `error` wrongly.
+
+    These errors are raised before anything is proposed or run.
+    """
+    if isinstance(error, Overloaded):
+        return "quota" in error.facts or overload.is_shed(error)
+    return isinstance(error, (NotFound, InMaintenance, StorageFull))
+
+
+def _may_be_stale_refusal(result: SubmissionResult) -> bool:
+    """Return whether a submission was refused only because its key is not known here."""
+    refusal = result.refusal
+    return isinstance(refusal, (InMaintenance, StorageFull)) or overload.is_shed(refusal)
+
+
+def _limit_result_size(results: Iterable[d.SubmitResult], bytes_max: int) -> None:
+    for result in results:
+        if len(result.result) > bytes_max:
+            omit_documents(result)
+        bytes_max -= len(result.result)
