@@ -1,6 +1,7 @@
 """Build the initial state of an attempt from the node's order to run it."""
 
 import hashlib
+import time
 from collections.abc import Callable
 
 from molecule.definition.resources.build_results import RunnableProcess
@@ -37,6 +38,12 @@ def execution_facts(order: w.RunExecution, *, settle_ms: int) -> ExecutionFacts:
         assume=order.assume,
         batches=order.batches,
     )
+
+
+def start_clock(cluster_time_ms: int) -> Callable[[], int]:
+    """Return a monotonic clock, in milliseconds, that starts at `cluster_time_ms`."""
+    started_s = time.monotonic()
+    return lambda: cluster_time_ms + int((time.monotonic() - started_s) * 1_000)
 
 
 async def started_event(

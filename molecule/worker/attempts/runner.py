@@ -9,7 +9,7 @@ fenced execution stops without sending another command.
 import asyncio
 import time
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Any, Final, TypeVar, assert_never
@@ -24,7 +24,6 @@ from molecule.engine.protocol.events import (
     Event,
     PartsRead,
     RequestsPrepared,
-    StepRan,
     TimerFired,
 )
 from molecule.engine.protocol.failures import Failure
@@ -155,7 +154,7 @@ class ExecutionRunner:
         self._pending: deque[Event] = deque()
         self._timers: dict[int, asyncio.TimerHandle] = {}
         """The timers that have not fired yet."""
-        self._now_ms = _start_clock(order.cluster_time_ms)
+        self._now_ms = attempt_start.start_clock(order.cluster_time_ms)
         self._turn_ends_s = 0.0
         self._in_flight = 0
         self._fence = _Fence(services.lease)
@@ -377,8 +376,7 @@ class ExecutionRunner:
             outcomes = await self._services.step_executor.run_step(item)
             spent_us = (time.perf_counter_ns() - began) // 1_000
             self.running_steps.end(item.call)
-        lines, answers = component_calls.logged_lines(item), component_calls.http_answers(item)
-        return StepRan(item.call, self._now_ms(), spent_us, outcomes, lines, answers)
+        return component_calls.step_event(item, outcomes, at_ms=self._now_ms(), spent_us=spent_us)
 
     async def _run_batches(self, item: RunBatches | ExpandBatches) -> Event:
         async with self.running_steps.turn():
@@ -454,12 +452,6 @@ class ExecutionRunner:
                 return
             self._metrics.trace.record_finish(end)
             return
-
-
-def _start_clock(cluster_time_ms: int) -> Callable[[], int]:
-    """Return a monotonic clock, in milliseconds, that starts at `cluster_time_ms`."""
-    started_s = time.monotonic()
-    return lambda: cluster_time_ms + int((time.monotonic() - started_s) * 1_000)
 
 
 def _cause(group: BaseExceptionGroup[BaseException]) -> BaseException:

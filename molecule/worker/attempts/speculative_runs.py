@@ -2,7 +2,8 @@
 
 The normal interpreter runs the process, but only its local steps are carried out. Any other
 instruction, and any result other than a small and complete success, abandons the run. The node then
-submits the execution in the ordinary way.
+submits the execution in the ordinary way. `ExecutionRunner` is not used, because it would double
+the cost of a short run.
 
 Invariant: a run sends nothing except its reply, and an abandoned run records no metric or span.
 """
@@ -15,13 +16,12 @@ from typing import Final
 import structlog
 
 from molecule.engine.interpreter import Interpreter
-from molecule.engine.protocol.events import Started, StepRan
+from molecule.engine.protocol.events import Started
 from molecule.engine.protocol.instructions import Finish, RunStep
 from molecule.model.document import Stored
 from molecule.model.encoding import payload
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.runner import Services
@@ -58,9 +58,8 @@ async def _interpret(order: w.RunExecution, services: Services) -> Finish | None
     process = services.packages.open(order.version, order.environment).process
     facts = attempt_start.execution_facts(order, settle_ms=services.settle_ms)
     interpreter = Interpreter(process, facts, services.limits)
-    started_ms = order.submitted_at_ms
-    started_s = yielded_s = time.monotonic()
-    started = Started(at_ms=started_ms, documents=assignment_client.decode(order.input))
+    now_ms, yielded_s = attempt_start.start_clock(order.submitted_at_ms), time.monotonic()
+    started = Started(at_ms=order.submitted_at_ms, documents=assignment_client.decode(order.input))
     instructions = deque(interpreter.handle(started))
     while instructions:
         item = instructions.popleft()
@@ -72,11 +71,8 @@ async def _interpret(order: w.RunExecution, services: Services) -> Finish | None
         began_ns = time.perf_counter_ns()
         outcomes = await services.step_executor.run_step(item)
         spent_us = (time.perf_counter_ns() - began_ns) // 1_000
-        at_ms = started_ms + int((time.monotonic() - started_s) * 1_000)
-        lines, answers = component_calls.logged_lines(item), component_calls.http_answers(item)
-        instructions.extend(
-            interpreter.handle(StepRan(item.call, at_ms, spent_us, outcomes, lines, answers))
-        )
+        event = component_calls.step_event(item, outcomes, at_ms=now_ms(), spent_us=spent_us)
+        instructions.extend(interpreter.handle(event))
     return None
 
 
@@ -98,13 +94,9 @@ def _report(
         return
     notes = services.packages.credentials.redactor.notes(finish.steps)
     reply.completed.started_at_ms = order.submitted_at_ms
-    end: c.EndAttempt = reply.completed.end
-    end.steps.extend(assignment_client.step_records(notes, limits))
-    end.caught_errors = finish.caught_errors
+    assignment_client.add_progress(reply.completed.end, finish, notes, limits)
     if result:
-        end.result.inline = result
-    if (answer := assignment_client.http_answer(finish.answer)) is not None:
-        end.answer.CopyFrom(answer)
+        reply.completed.end.result.inline = result
     metrics = AttemptMetrics(services.metrics, order)
     metrics.bind_log_context()
     metrics.record_finish(finish)

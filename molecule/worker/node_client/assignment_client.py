@@ -125,8 +125,6 @@ class AssignmentClient:
             error_code=item.failure.code if item.failure else "",
             error=self.sanitize(item.failure.message) if item.failure else "",
             documents_failed=item.documents_failed,
-            caught_errors=item.caught_errors,
-            steps=step_records(await self._redactor.notes_async(item.steps), self._limits),
             dead_letters=await self._dead_letters(item.dead_letters),
             wait_ms=item.wait_ms,
             step=item.step,
@@ -134,10 +132,10 @@ class AssignmentClient:
             awaited=[c.Awaited(**asdict(one)) for one in item.awaited],
             until_released=_until_released(item),
             gate=item.gate,
-            answer=http_answer(item.answer),
             documents=item.document_count,
             samples=await self._samples(item.outputs),
         )
+        add_progress(end, item, await self._redactor.notes_async(item.steps), self._limits)
         if item.rows is not None:
             end.rows.read, end.rows.written = item.rows
         if item.documents:
@@ -327,7 +325,7 @@ class AssignmentClient:
                 consumed=checkpoint.consumed,
                 undo=checkpoint.undo,
                 caught_errors=checkpoint.caught_errors,
-                answer=http_answer(answer),
+                answer=_http_answer(answer),
                 samples=await self._samples(outputs),
             ),
         )
@@ -460,7 +458,17 @@ def _raise_for(code: str, message: str) -> None:
     raise CommandRejected(f"{code}: {message}" if message else code)
 
 
-def http_answer(answer: Answer | None) -> c.HttpAnswer | None:
+def add_progress(
+    end: c.EndAttempt, item: Finish, redacted_steps: Sequence[StepNote], limits: Limits
+) -> None:
+    """Add what every kind of run reports: its timeline, caught errors and HTTP response."""
+    end.steps.extend(step_records(redacted_steps, limits))
+    end.caught_errors = item.caught_errors
+    if (answer := _http_answer(item.answer)) is not None:
+        end.answer.CopyFrom(answer)
+
+
+def _http_answer(answer: Answer | None) -> c.HttpAnswer | None:
     """Convert the response of a `respond` step, if there is one."""
     if answer is None:
         return None

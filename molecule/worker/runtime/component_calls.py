@@ -28,7 +28,7 @@ from molecule.component.http_answer import Answer
 from molecule.component.paging import perform_all
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.events import Outcome
+from molecule.engine.protocol.events import Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
 from molecule.model.document import Document
@@ -78,6 +78,14 @@ def prepare(
         if time.perf_counter() > stop_at:
             break
     return tuple(requests)
+
+
+def step_event(
+    instruction: RunStep, outcomes: tuple[Outcome, ...], *, at_ms: int, spent_us: int
+) -> StepRan:
+    """Return the event that reports a local step, with its log lines and HTTP responses."""
+    lines, answers = logged_lines(instruction), http_answers(instruction)
+    return StepRan(instruction.call, at_ms, spent_us, outcomes, lines, answers)
 
 
 def logged_lines(instruction: RunStep) -> tuple[str, ...]:
