@@ -5,7 +5,7 @@ A figure's name identifies it in stored result files and must not change. Its la
 
 from typing import Final
 
-_W7: Final = "a CSV of 2 GB through three nodes, worker killed in the middle"
+_LARGE_FILE: Final = "a CSV of 2 GB through three nodes, worker killed in the middle"
 _LABELS: Final = {
     "one idempotent step, committed with the end": "one idempotent step",
     "one idempotent step and its checkpoint, 128 callers": "one step plus checkpoint",
@@ -30,8 +30,8 @@ _LABELS: Final = {
     "that foreach, a checkpoint for each ten": "`foreach`, checkpoint every ten documents",
     "a CSV of 2 GB, worker killed in the middle: most memory": "2 GB CSV, peak memory",
     "that CSV, per core of a worker": "2 GB CSV, per core",
-    f"{_W7}: most memory of a worker": "2 GB CSV, peak worker memory",
-    f"{_W7}: most memory of a node process": "2 GB CSV, peak node process memory",
+    f"{_LARGE_FILE}: most memory of a worker": "2 GB CSV, peak worker memory",
+    f"{_LARGE_FILE}: most memory of a node process": "2 GB CSV, peak node process memory",
     "that CSV, first to last": "2 GB CSV, throughput",
     "a CSV of 27,004 flights into PostgreSQL, upsert, exactly once: all new": "upsert, new rows",
     "a CSV of 27,004 flights into PostgreSQL, upsert, exactly once: all there": (

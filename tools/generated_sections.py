@@ -99,6 +99,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "sizing example": sizing.example,
     "performance-restate": partial(performance, "performance-restate"),
     "performance-dlt": partial(performance, "performance-dlt"),
+    "performance-bulk-scale": partial(performance, "performance-bulk-scale"),
     "performance-backlog": partial(performance, "performance-backlog"),
     "performance-limits": partial(performance, "performance-limits"),
     "performance-overload": partial(performance, "performance-overload"),

@@ -16,8 +16,8 @@ def lines(result: Mapping[str, Any]) -> Iterator[str]:
     """Yield one terminal line per figure."""
     for each in result["figures"]:
         yield (
-            f"{each['workload']} {label(each['name']):42} {each['median']:>9,} {each['unit']:13}"
-            f" {each['goal']:32} {_VERDICTS[each['met']]}"
+            f"{each['workload']:14} {label(each['name']):42} {each['median']:>9,}"
+            f" {each['unit']:13} {each['goal']:32} {_VERDICTS[each['met']]}"
         )
 
 
@@ -57,11 +57,13 @@ def table(result: Mapping[str, Any]) -> str:
     if client_shares:
         caption += f" The client used up to {max(client_shares):.0%} of the CPU time."
     rows = ["| Figure | Median (runs) | Goal |", "|---|---|---|"]
+    has_several = len({figure["workload"] for figure in result["figures"]}) > 1
     for figure in result["figures"]:
+        name = label(figure["name"])
+        title = f"`{figure['workload']}`: {name}" if has_several else name[0].upper() + name[1:]
         goal = f"{figure['goal']}: {_VERDICTS[figure['met']]} " if figure["goal"] else ""
         rows.append(
-            f"| {figure['workload']}: {label(figure['name'])} "
-            f"| {figure['median']:,} {figure['unit']} ({len(figure['runs'])}) | {goal}|"
+            f"| {title} | {figure['median']:,} {figure['unit']} ({len(figure['runs'])}) | {goal}|"
         )
     return "\n".join([caption, "", *rows])
 

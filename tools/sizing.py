@@ -55,30 +55,34 @@ DISK: Final = BenchmarkResult("performance-room")
 
 def measurements() -> str:
     """Return the table of measured costs."""
-    cpu_ms = sum(CLUSTER.details("W1", "no-op, 128")["cpu_us_each"].values()) / 1_000
-    mapped = DOCUMENTS.median("W6", "a map of ten")
-    restart_s = BACKLOG.median("W4", "a voter killed")
-    failover_s = CLUSTER.median("W3", "another node killed") / 1_000
+    cpu_ms = sum(CLUSTER.details("throughput", "no-op, 128")["cpu_us_each"].values()) / 1_000
+    mapped = DOCUMENTS.median("documents", "a map of ten")
+    restart_s = BACKLOG.median("backlog", "a voter killed")
+    failover_s = CLUSTER.median("failover", "another node killed") / 1_000
     rows = (
-        ("Cluster throughput, one request per execution", _throughput("no-op, 128"), "W1"),
+        ("Cluster throughput, one request per execution", _throughput("no-op, 128"), "throughput"),
         (
             "Cluster throughput with one effect and its checkpoint",
             _throughput("one idempotent step and"),
-            "W1",
+            "throughput",
         ),
-        ("Cluster throughput in batches of 100", _throughput("no-op in batches"), "W1"),
-        ("CPU time per execution, summed over all nodes", f"{cpu_ms:.1f} ms", "W1"),
-        ("Documents mapped per worker core", f"{mapped:,.0f} per second", "W6"),
-        ("Memory of an idle node with one worker", f"{_idle_node_mb():.0f} MB", "W5"),
+        ("Cluster throughput in batches of 100", _throughput("no-op in batches"), "throughput"),
+        ("CPU time per execution, summed over all nodes", f"{cpu_ms:.1f} ms", "throughput"),
+        ("Documents mapped per worker core", f"{mapped:,.0f} per second", "documents"),
+        ("Memory of an idle node with one worker", f"{_idle_node_mb():.0f} MB", "idle"),
         (
             "Extra memory per voter for 100,000 pending executions of 1 kB",
             f"{_backlog_mb():.0f} MB",
-            "W4",
+            "backlog",
         ),
-        ("Disk per voter for a small finished execution", f"{_execution_kb():.1f} kB", "W10"),
-        ("Disk per voter for the Raft log", f"{DISK.median('W10', 'the log'):.0f} MB", "W10"),
-        ("Restart of a killed voter with 100,000 pending executions", f"{restart_s:.1f} s", "W4"),
-        ("Failover of a lost node's work", f"{failover_s:.1f} s", "W3"),
+        ("Disk per voter for a small finished execution", f"{_execution_kb():.1f} kB", "disk"),
+        ("Disk per voter for the Raft log", f"{DISK.median('disk', 'the log'):.0f} MB", "disk"),
+        (
+            "Restart of a killed voter with 100,000 pending executions",
+            f"{restart_s:.1f} s",
+            "backlog",
+        ),
+        ("Failover of a lost node's work", f"{failover_s:.1f} s", "failover"),
     )
     return table(("Figure", "Measured", "[Workload](../reference/performance.md)"), rows)
 
@@ -123,18 +127,20 @@ def retention_limit_gb() -> float:
 
 
 def _idle_node_mb() -> float:
-    return CLUSTER.median("W5", "three idle nodes with") / 3
+    return CLUSTER.median("idle", "three idle nodes with") / 3
 
 
 def _backlog_mb() -> float:
     """Return the memory that 100,000 pending executions of 1 kB add to a voter's node process."""
-    idle_mb = float(CLUSTER.details("W5", "three idle nodes with a worker")["by_role"]["node"]) / 3
-    return BACKLOG.median("W4", "node process of a voter") - idle_mb
+    idle_mb = (
+        float(CLUSTER.details("idle", "three idle nodes with a worker")["by_role"]["node"]) / 3
+    )
+    return BACKLOG.median("backlog", "node process of a voter") - idle_mb
 
 
 def _execution_kb() -> float:
-    return DISK.median("W10", "a small")
+    return DISK.median("disk", "a small")
 
 
 def _throughput(prefix: str) -> str:
-    return f"{CLUSTER.median('W1', prefix):,.0f} per second"
+    return f"{CLUSTER.median('throughput', prefix):,.0f} per second"

@@ -61,54 +61,64 @@ class Workload:
 
 
 WORKLOADS: Final = {
-    "W1": Workload(rates.w1),
-    "W2": Workload(rates.w2),
+    "throughput": Workload(rates.measure_throughput),
+    "latency": Workload(rates.measure_latency),
     # Each kill is one sample, so one run is enough.
-    "W3": Workload(failures.w3, keeps_processes=False, keeps_leader=False, is_repeated=False),
-    # W4 restarts a follower.
-    "W4": Workload(backlog.w4, keeps_processes=False),
-    "W5": Workload(idle.w5),
-    # W7 kills a worker and measures memory, which does not depend on the leader.
-    "W7": Workload(large_file.w7, keeps_processes=False, keeps_leader=False, is_repeated=False),
-    "W8": Workload(servers.w8),
-    "W9": Workload(servers.w9),
-    "W10": Workload(disk_usage.w10),
+    "failover": Workload(
+        failures.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
+    # It restarts a follower.
+    "backlog": Workload(backlog.measure, keeps_processes=False),
+    "idle": Workload(idle.measure),
+    # It kills a worker and measures memory, which does not depend on the leader.
+    "large-file": Workload(
+        large_file.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
+    "sql-upsert": Workload(servers.measure_upsert),
+    "rabbitmq": Workload(servers.measure_rabbitmq),
+    "disk": Workload(disk_usage.measure),
     # Its pairs of measurements are the repetitions.
-    "W11": Workload(access_control.w11, is_repeated=False),
-    "W12": Workload(monitoring.w12, is_repeated=False, settings=monitoring.SETTINGS),
-    "W13": Workload(hybrid.w13, is_repeated=False, settings=hybrid.SETTINGS),
-    "W14": Workload(applications.w14, is_repeated=False),
-    "W15": Workload(executions.w15),
-    # W17 stops the nodes to fill their state stores.
-    "W17": Workload(depth.w17, keeps_processes=False, keeps_leader=False, is_repeated=False),
-    "W18": Workload(overload.w18),
+    "access-control": Workload(access_control.measure, is_repeated=False),
+    "console": Workload(monitoring.measure, is_repeated=False, settings=monitoring.SETTINGS),
+    "hybrid": Workload(hybrid.measure, is_repeated=False, settings=hybrid.SETTINGS),
+    "applications": Workload(applications.measure, is_repeated=False),
+    "map-and-calls": Workload(executions.measure_on_cluster),
+    # It stops the nodes to fill their state stores.
+    "large-state": Workload(
+        depth.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
+    "overload": Workload(overload.measure),
 }
 
 
-STANDALONE: Final = "W6"
+STANDALONE: Final = "documents"
 """The workload that runs in a single worker, without a cluster."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME)
-_WORKLOAD_HELP: Final = """\
-workloads:
-  W1   throughput in executions per second
-  W2   latency from submission to result
-  W3   failover time after a node is killed
-  W4   memory, restart time and drain rate with a large backlog
-  W5   memory and CPU usage of an idle cluster
-  W6   many documents in one execution (one worker, no cluster)
-  W7   a 2 GB file, with the worker killed halfway
-  W8   loading a CSV file into PostgreSQL
-  W9   consuming messages from RabbitMQ
-  W10  disk space per finished execution
-  W11  CPU added by access control, with 1,000 users and 10,000 grants
-  W12  response times of the console (needs Chromium), and the cost of fifty open consoles
-  W13  a hub with 200 sites, deployment time, relay latency and a site's throughput
-  W14  change data capture from PostgreSQL, HL7 parsing and imported APIs
-  W15  throughput and latency of a map step and of three durable HTTP calls
-  W16  throughput and leader CPU by callers, voters, worker nodes and document size
-  W17  searches over a million finished executions, and a backlog of a million
-  W18  throughput and rejections at three times capacity
-"""
+_DESCRIPTIONS: Final = {
+    "throughput": "executions per second",
+    "latency": "time from submission to result",
+    "failover": "time until work resumes after a node is killed",
+    "backlog": "memory, restart time and drain rate with a large backlog",
+    "idle": "memory and CPU usage of an idle cluster",
+    "documents": "many documents in one execution (one worker, no cluster)",
+    "large-file": "a 2 GB file, with the worker killed halfway",
+    "sql-upsert": "loading a CSV file into PostgreSQL",
+    "rabbitmq": "consuming messages from RabbitMQ",
+    "disk": "disk space per finished execution",
+    "access-control": "CPU added by access control, with 1,000 users and 10,000 grants",
+    "console": "response times (needs Chromium), and the cost of fifty open consoles",
+    "hybrid": "a hub with 200 sites, deployment time, relay latency and a site's throughput",
+    "applications": "change data capture from PostgreSQL, HL7 parsing and imported APIs",
+    "map-and-calls": "throughput and latency of a map step and of three durable HTTP calls",
+    "scaling": "throughput and leader CPU by callers, voters, worker nodes and document size",
+    "large-state": "searches over a million finished executions, and a backlog of a million",
+    "overload": "throughput and rejections at three times capacity",
+}
+_ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
+"""Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
+_WORKLOAD_HELP: Final = "workloads (W1 to W18 are aliases, in this order):\n" + "".join(
+    f"  {name:16}{description}\n" for name, description in _DESCRIPTIONS.items()
+)
 
 
 def _log(line: str) -> None:
@@ -125,7 +135,7 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
                 continue
             if name == growth.NAME:
                 _log(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
-                await growth.w16(figures, scale)
+                await growth.measure(figures, scale)
                 continue
             workload = WORKLOADS[name]
             if run > 1 and not workload.is_repeated:
@@ -142,7 +152,7 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
 async def _measure_standalone(run: int, scale: Scale, figures: Figures) -> None:
     _log(f"{STANDALONE}, run {run}, load average {machine.load_average()}")
     with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-        await documents.w6(figures, scale, Path(folder), is_first=run == 1)
+        await documents.measure(figures, scale, Path(folder), is_first=run == 1)
 
 
 async def _measure(site: BenchCluster, workload: Workload, scale: Scale, figures: Figures) -> None:
@@ -164,6 +174,7 @@ def _parse_arguments() -> argparse.Namespace:
         "--only",
         action="append",
         metavar="WORKLOAD",
+        type=lambda name: _ALIASES.get(name, name),
         choices=_ALL,
         help="run only this workload (repeatable; default: all)",
     )
@@ -180,15 +191,15 @@ def _parse_arguments() -> argparse.Namespace:
         "--quick", action="store_true", help="shorten the workloads, to compare two commits"
     )
     parser.add_argument(
-        "--kills", type=int, default=20, help="kills of each kind in W3 (default: 20)"
+        "--kills", type=int, default=20, help="kills of each kind in `failover` (default: 20)"
     )
     parser.add_argument(
         "--json", type=Path, metavar="FILE", help="also write the results to FILE as JSON"
     )
     parser.add_argument(
-        "--pending", type=int, help="backlog size in W4 (default: 100,000, or 6,000 with --quick)"
+        "--pending", type=int, help="size of `backlog` (default: 100,000, or 6,000 with --quick)"
     )
-    parser.add_argument("--plot", type=Path, metavar="FILE", help="draw W16 in FILE as SVG")
+    parser.add_argument("--plot", type=Path, metavar="FILE", help="draw `scaling` in FILE as SVG")
     _add_bulk_options(parser)
     arguments = parser.parse_args()
     if arguments.peer != "dlt" and (
@@ -239,7 +250,7 @@ def _add_bulk_options(parser: argparse.ArgumentParser) -> None:
 def _run_workloads(arguments: argparse.Namespace, scale: Scale) -> None:
     result, figures = _conditions(scale), Figures(_log)
     names = arguments.only or list(_ALL)
-    if "W12" in names:
+    if "console" in names:
         browser.build_console()
     asyncio.run(measure(names, runs=arguments.runs or 3, scale=scale, figures=figures))
     result["figures"] = figures.documents()

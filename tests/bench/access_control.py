@@ -1,4 +1,4 @@
-"""W11: CPU time that authentication and authorization add to a submission."""
+"""CPU time that authentication and authorization add to a submission."""
 
 import asyncio
 from statistics import median
@@ -14,10 +14,10 @@ _USERS_AT_ONCE: Final = 4
 _PASSWORD: Final = "a benchmark password"
 _CALLERS: Final = 128
 
-OVERHEAD: Final = Goal("W11", "CPU added by access control", "%", 5.0)
+OVERHEAD: Final = Goal("access-control", "CPU added by access control", "%", 5.0)
 
 
-async def w11(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Compare a user with limited grants and the admin token, which needs no lookup.
 
     Both run on one cluster. The order within the pairs alternates, so that drift cancels out.

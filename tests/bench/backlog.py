@@ -1,4 +1,4 @@
-"""W4: voter memory, restart time, event loop stalls and drain rate with a large backlog.
+"""Voter memory, restart time, event loop stalls and drain rate with a large backlog.
 
 While the backlog is filled, one in-doubt execution blocks each concurrency key. A few keys are then
 released, followed by the rest. The baseline is the drain rate of a small backlog on the same
@@ -26,18 +26,20 @@ _DRAIN_S_MAX: Final = 420.0
 """Time limit of a drain. On a slow machine, the remaining backlog is reported as `left`."""
 _LAG: Final = re.compile(r'molecule_loop_(lag|stall)_seconds_bucket\{le="([^"]+)"\} (\S+)')
 
-FILL: Final = Goal("W4", "backlog accepted, batches of 100 with keys", "executions/s")
-VOTER: Final = Goal("W4", "node process of a voter, PSS, largest", "MB", 300)
-RESTART: Final = Goal("W4", "a voter killed and started again, ready", "s", 10)
-FEW: Final = Goal("W4", "10 of 1,000 keys free, part of an empty cluster's rate", "%", 80, True)
-ALL: Final = Goal("W4", "all keys free, part of an empty cluster's rate", "%", 80, True)
-SLOWEST: Final = Goal("W4", "slowest tenth of the drain, part of that rate", "%", 80, True)
-LAST: Final = Goal("W4", "last tenth of the drain, part of that rate", "%", 80, True)
-CPU: Final = Goal(
-    "W4", "processor time per execution drained, part of an empty cluster's", "%", 125
+FILL: Final = Goal("backlog", "backlog accepted, batches of 100 with keys", "executions/s")
+VOTER: Final = Goal("backlog", "node process of a voter, PSS, largest", "MB", 300)
+RESTART: Final = Goal("backlog", "a voter killed and started again, ready", "s", 10)
+FEW: Final = Goal(
+    "backlog", "10 of 1,000 keys free, part of an empty cluster's rate", "%", 80, True
 )
-DRAIN: Final = Goal("W4", "drain, first to last", "executions/s")
-STALLS: Final = Goal("W4", "stalls of a node's loop over 50 ms", "stalls", 0)
+ALL: Final = Goal("backlog", "all keys free, part of an empty cluster's rate", "%", 80, True)
+SLOWEST: Final = Goal("backlog", "slowest tenth of the drain, part of that rate", "%", 80, True)
+LAST: Final = Goal("backlog", "last tenth of the drain, part of that rate", "%", 80, True)
+CPU: Final = Goal(
+    "backlog", "processor time per execution drained, part of an empty cluster's", "%", 125
+)
+DRAIN: Final = Goal("backlog", "drain, first to last", "executions/s")
+STALLS: Final = Goal("backlog", "stalls of a node's loop over 50 ms", "stalls", 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,8 +92,7 @@ class _Drain:
         return found
 
 
-async def w4(site: BenchCluster, figures: Figures, scale: Scale) -> None:
-    """Run W4 once."""
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     keys = _KEYS_QUICK if scale.is_quick else _KEYS
     few_alone = await _baseline(site, keys=_FREE_KEYS, pending=max(scale.pending // 200, 200))
     all_alone = await _baseline(site, keys=keys, pending=max(scale.pending // 10, 2 * keys))

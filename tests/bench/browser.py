@@ -1,4 +1,4 @@
-"""The part of W12 that runs in Chromium: `console/bench` takes the samples."""
+"""The part of the `console` workload that runs in Chromium, sampled by `console/bench`."""
 
 import asyncio
 import json
@@ -13,13 +13,13 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal
 
 _GOALS: Final = {
-    "scripts": Goal("W12", "browser, compressed script of the overview", "kB", 350),
-    "search": Goal("W12", "browser, search over 100,000 executions", "ms", 1_000),
-    "many": Goal("W12", "browser, execution with 100,000 documents", "ms", 1_000),
-    "long": Goal("W12", "browser, execution with 20,000 timeline rows", "ms", 1_000),
-    "form": Goal("W12", "browser, 200 steps, keystroke in a form", "ms", 100),
-    "yaml": Goal("W12", "browser, 200 steps, keystroke in the YAML", "ms", 100),
-    "insert": Goal("W12", "browser, 200 steps, inserting a step", "ms", 100),
+    "scripts": Goal("console", "browser, compressed script of the overview", "kB", 350),
+    "search": Goal("console", "browser, search over 100,000 executions", "ms", 1_000),
+    "many": Goal("console", "browser, execution with 100,000 documents", "ms", 1_000),
+    "long": Goal("console", "browser, execution with 20,000 timeline rows", "ms", 1_000),
+    "form": Goal("console", "browser, 200 steps, keystroke in a form", "ms", 100),
+    "yaml": Goal("console", "browser, 200 steps, keystroke in the YAML", "ms", 100),
+    "insert": Goal("console", "browser, 200 steps, inserting a step", "ms", 100),
 }
 
 

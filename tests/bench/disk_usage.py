@@ -1,4 +1,4 @@
-"""W10: disk space that finished executions use on a voter."""
+"""Disk space that finished executions use on a voter."""
 
 from collections import Counter
 from pathlib import Path
@@ -7,12 +7,12 @@ from typing import Final
 from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figures, Goal, Scale
 
-ENDED: Final = Goal("W10", "a small execution that has ended, on the disk of each voter", "kB")
-JOURNAL: Final = Goal("W10", "the log of a voter meanwhile", "MB")
+ENDED: Final = Goal("disk", "a small execution that has ended, on the disk of each voter", "kB")
+JOURNAL: Final = Goal("disk", "the log of a voter meanwhile", "MB")
 _KEPT: Final = ("state.db", "documents.db")
 
 
-async def w10(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure the growth between two loads, so that delayed writes cancel out."""
     count = 5_000 if scale.is_quick else 30_000
     await site.load("batches", callers=4, count=5_000)

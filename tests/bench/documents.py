@@ -1,4 +1,4 @@
-"""W6: one execution with many documents, in a single worker without a cluster.
+"""One execution with many documents, in a single worker without a cluster.
 
 CPU time and memory are those of the worker process. They include the fake node, which costs little:
 it writes documents to files and acknowledges commands immediately.
@@ -18,11 +18,15 @@ from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.standalone_task import KILLED, Measurements, Task
 from tests.tidy.source import ROOT
 
-MAP: Final = Goal("W6", "a map of ten fields, per core of a worker", "documents/s", 20_000, True)
-EACH: Final = Goal("W6", "foreach over 100,000 documents: memory grows by", "MB", 10)
-EACH_RATE: Final = Goal("W6", "that foreach, a checkpoint for each ten", "documents/s")
-FILE: Final = Goal("W6", "a CSV of 2 GB, worker killed in the middle: most memory", "MB", 300)
-FILE_RATE: Final = Goal("W6", "that CSV, per core of a worker", "MB/s")
+MAP: Final = Goal(
+    "documents", "a map of ten fields, per core of a worker", "documents/s", 20_000, True
+)
+EACH: Final = Goal("documents", "foreach over 100,000 documents: memory grows by", "MB", 10)
+EACH_RATE: Final = Goal("documents", "that foreach, a checkpoint for each ten", "documents/s")
+FILE: Final = Goal(
+    "documents", "a CSV of 2 GB, worker killed in the middle: most memory", "MB", 300
+)
+FILE_RATE: Final = Goal("documents", "that CSV, per core of a worker", "MB/s")
 
 _TOUCH: Final = "{id: touch, type: bench.touch, connection: nothing}"
 _STEPS: Final = {
@@ -71,7 +75,7 @@ _ROW: Final = "UA,{n},EWR,ORD,{delay},719,N{n},2013-01-01,{text}\n"
 _ROWS_AT_ONCE: Final = 1_000
 
 
-async def w6(figures: Figures, scale: Scale, folder: Path, *, is_first: bool) -> None:
+async def measure(figures: Figures, scale: Scale, folder: Path, *, is_first: bool) -> None:
     """Measure `map` and `foreach` once. The large file is measured in the first run only."""
     bench_cluster.install_extension(folder / "extension")
     number = 20_000 if scale.is_quick else 100_000

@@ -1,4 +1,4 @@
-"""W3: failover time, for new submissions and for running executions.
+"""Failover time, for new submissions and for running executions.
 
 Each sample is one `kill -9` in a healthy cluster. The death of a whole node must be detected by
 timeout, because its supervisor dies too. If only the node process dies, its supervisor reports it.
@@ -23,16 +23,20 @@ _WITHIN_S: Final = 30.0
 _names = itertools.count(1)
 
 ACCEPTED: Final = Goal(
-    "W3", "leader's node killed, next accepted submission", "ms", 300, worst=1_000
+    "failover", "leader's node killed, next accepted submission", "ms", 300, worst=1_000
 )
-LEADERS_WORK: Final = Goal("W3", "leader's node killed, its work runs elsewhere", "ms", worst=5_500)
-NODES_WORK: Final = Goal("W3", "another node killed, its work runs elsewhere", "ms", worst=4_000)
+LEADERS_WORK: Final = Goal(
+    "failover", "leader's node killed, its work runs elsewhere", "ms", worst=5_500
+)
+NODES_WORK: Final = Goal(
+    "failover", "another node killed, its work runs elsewhere", "ms", worst=4_000
+)
 KNOWN_DEAD: Final = Goal(
-    "W3", "a node process killed, its work runs elsewhere", "ms", 500, worst=2_000
+    "failover", "a node process killed, its work runs elsewhere", "ms", 500, worst=2_000
 )
 
 
-async def w3(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Inject each kind of failure `scale.kills` times."""
     for _ in range(scale.kills):
         await _measure_leader_failover(site, figures)

@@ -94,7 +94,7 @@ class Figures:
         if beside:
             figure.notes.append(beside)
         details = ", ".join(f"{name}={each}" for name, each in beside.items())
-        line = f"{goal.workload} {label(goal.name)}: {rounded(value):,} {goal.unit}"
+        line = f"{goal.workload}: {label(goal.name)}: {rounded(value):,} {goal.unit}"
         self._say(f"{line} ({details})" if details else line)
 
     def figure(self, goal: Goal) -> Figure:

@@ -1,4 +1,4 @@
-"""W5: memory and CPU usage of three idle nodes."""
+"""Memory and CPU usage of three idle nodes."""
 
 import asyncio
 from collections import Counter
@@ -8,11 +8,11 @@ from tests.bench import machine
 from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figures, Goal, Scale
 
-MEMORY: Final = Goal("W5", "three idle nodes with a worker each, sum of PSS", "MB", 450)
-CPU: Final = Goal("W5", "three idle nodes, CPU", "% of a core", 5)
+MEMORY: Final = Goal("idle", "three idle nodes with a worker each, sum of PSS", "MB", 450)
+CPU: Final = Goal("idle", "three idle nodes, CPU", "% of a core", 5)
 
 
-async def w5(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure after a warm-up, so that everything that starts on demand is running."""
     seconds = 10.0 if scale.is_quick else 30.0
     await site.load("callers", callers=12, seconds=1.0)

@@ -1,4 +1,4 @@
-"""W7: a file larger than memory on a three-node cluster, with the worker killed halfway.
+"""A file larger than memory on a three-node cluster, with the worker killed halfway.
 
 The middle row calls the target, which blocks it, so the kill happens at that row on any machine.
 Memory is each process's peak, as reported by the kernel.
@@ -19,9 +19,9 @@ from tests.bench.documents import write_flights
 from tests.bench.figures import Figures, Goal, Scale
 
 _WHAT: Final = "a CSV of 2 GB through three nodes, worker killed in the middle"
-WORKER: Final = Goal("W7", f"{_WHAT}: most memory of a worker", "MB", 300)
-NODE: Final = Goal("W7", f"{_WHAT}: most memory of a node process", "MB", 300)
-RATE: Final = Goal("W7", "that CSV, first to last", "MB/s")
+WORKER: Final = Goal("large-file", f"{_WHAT}: most memory of a worker", "MB", 300)
+NODE: Final = Goal("large-file", f"{_WHAT}: most memory of a node process", "MB", 300)
+RATE: Final = Goal("large-file", "that CSV, first to last", "MB/s")
 
 _ENVIRONMENT: Final = "files"
 _HALF: Final = "half"
@@ -65,7 +65,7 @@ class _ProcessUsage:
     """CPU seconds since the process started."""
 
 
-async def w7(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Process the file in one execution."""
     size_mb = 100 if scale.is_quick else 2_000
     await asyncio.to_thread(write_flights, site.folder / "flights.csv", size_mb)

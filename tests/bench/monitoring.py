@@ -1,4 +1,4 @@
-"""W12: response times of the console and its API, and the throughput that open consoles cost."""
+"""Response times of the console and its API, and the throughput that open consoles cost."""
 
 import asyncio
 import json
@@ -14,11 +14,11 @@ from tests.bench.open_consoles import open_consoles
 
 SETTINGS: Final = {"MOLECULE_LIMITS__TIMELINE_ROWS_PER_EXECUTION_MAX": "25000"}
 
-SEARCH: Final = Goal("W12", "API, slowest search over 100,000 executions", "ms", 1_000)
-SUMMARIES: Final = Goal("W12", "API, slowest summary of 100,000 executions", "ms", 1_000)
-DOCUMENTS: Final = Goal("W12", "API, execution with 100,000 documents", "ms", 1_000)
-TIMELINE: Final = Goal("W12", "API, execution with 20,000 timeline rows", "ms", 1_000)
-CONSOLES: Final = Goal("W12", "throughput lost to fifty open consoles", "%", 5.0)
+SEARCH: Final = Goal("console", "API, slowest search over 100,000 executions", "ms", 1_000)
+SUMMARIES: Final = Goal("console", "API, slowest summary of 100,000 executions", "ms", 1_000)
+DOCUMENTS: Final = Goal("console", "API, execution with 100,000 documents", "ms", 1_000)
+TIMELINE: Final = Goal("console", "API, execution with 20,000 timeline rows", "ms", 1_000)
+CONSOLES: Final = Goal("console", "throughput lost to fifty open consoles", "%", 5.0)
 
 _CONSOLES: Final = 50
 _BATCH: Final = 500
@@ -34,7 +34,7 @@ steps:
 }
 
 
-async def w12(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Fill the history, time the console's reads, and then compare throughput in pairs."""
     count = 2_000 if scale.is_quick else 100_000
     node = await site.leader()

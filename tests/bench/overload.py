@@ -1,4 +1,4 @@
-"""W18: throughput and rejections when submissions arrive at three times the cluster's capacity.
+"""Throughput and rejections when submissions arrive at three times the cluster's capacity.
 
 Capacity is the throughput of 128 closed-loop callers. A machine's speed drifts, so each overload is
 compared with the mean capacity before and after it. The run fails if the leader changes or a
@@ -23,15 +23,15 @@ _PROCESS: Final = "touched"
 _OVERLOAD_FACTOR: Final = 3
 _LINE_BYTES_MAX: Final = 64 * 1024 * 1024
 
-CAPACITY: Final = Goal("W18", "capacity, 128 callers", "executions/s")
-WAITING: Final = Goal("W18", "waiting callers, completed", "% of capacity", 80, at_least=True)
-ACCEPTED: Final = Goal("W18", "other callers, accepted", "% of capacity", 80, at_least=True)
-COMPLETED: Final = Goal("W18", "other callers, completed", "% of capacity", 80, at_least=True)
-REJECTION_P50: Final = Goal("W18", "time to a 429, p50", "ms")
-REJECTION: Final = Goal("W18", "time to a 429, p99", "ms", 250)
+CAPACITY: Final = Goal("overload", "capacity, 128 callers", "executions/s")
+WAITING: Final = Goal("overload", "waiting callers, completed", "% of capacity", 80, at_least=True)
+ACCEPTED: Final = Goal("overload", "other callers, accepted", "% of capacity", 80, at_least=True)
+COMPLETED: Final = Goal("overload", "other callers, completed", "% of capacity", 80, at_least=True)
+REJECTION_P50: Final = Goal("overload", "time to a 429, p50", "ms")
+REJECTION: Final = Goal("overload", "time to a 429, p99", "ms", 250)
 
 
-async def w18(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure capacity, then overload the cluster with callers that wait and callers that don't."""
     seconds = 4.0 if scale.is_quick else 15.0
     await site.load("callers", process=_PROCESS, callers=128, seconds=1.5)

@@ -1,4 +1,4 @@
-"""W1: throughput in executions per second. W2: latency from submission to result."""
+"""Throughput in executions per second, and latency from submission to result."""
 
 from statistics import median
 from typing import Final
@@ -10,19 +10,19 @@ from tests.bench.figures import Figures, Goal, Scale, quantile
 _CALLERS: Final = 128
 _PER_S: Final = "executions/s"
 
-NOOP: Final = Goal("W1", "no-op, 128 callers", _PER_S, 1_000, at_least=True)
-TOUCHED: Final = Goal("W1", "one idempotent step, committed with the end", _PER_S, None)
+NOOP: Final = Goal("throughput", "no-op, 128 callers", _PER_S, 1_000, at_least=True)
+TOUCHED: Final = Goal("throughput", "one idempotent step, committed with the end", _PER_S, None)
 ONESTEP: Final = Goal(
-    "W1", "one idempotent step and its checkpoint, 128 callers", _PER_S, 800, at_least=True
+    "throughput", "one idempotent step and its checkpoint, 128 callers", _PER_S, 800, at_least=True
 )
-BATCHES: Final = Goal("W1", "no-op in batches of 100", _PER_S, 3_000, at_least=True)
-BY_FOLLOWER: Final = Goal("W2", "through a follower, p50", "ms", 6.0)
-BY_FOLLOWER_P99: Final = Goal("W2", "through a follower, p99", "ms")
-BY_LEADER: Final = Goal("W2", "through the leader, p50", "ms", 6.0)
-BY_LEADER_P99: Final = Goal("W2", "through the leader, p99", "ms")
+BATCHES: Final = Goal("throughput", "no-op in batches of 100", _PER_S, 3_000, at_least=True)
+BY_FOLLOWER: Final = Goal("latency", "through a follower, p50", "ms", 6.0)
+BY_FOLLOWER_P99: Final = Goal("latency", "through a follower, p99", "ms")
+BY_LEADER: Final = Goal("latency", "through the leader, p50", "ms", 6.0)
+BY_LEADER_P99: Final = Goal("latency", "through the leader, p99", "ms")
 
 
-async def w1(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure_throughput(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure each throughput figure once, after a warm-up."""
     seconds = 4.0 if scale.is_quick else 15.0
     await site.load("callers", callers=_CALLERS, seconds=2.0)
@@ -46,7 +46,7 @@ async def w1(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     )
 
 
-async def w2(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure_latency(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure latency once through a follower and once through the leader."""
     seconds = 3.0 if scale.is_quick else 10.0
     leader, follower = await site.leader(), (await site.followers())[0]

@@ -1,4 +1,4 @@
-"""W8: loading a CSV file into PostgreSQL. W9: consuming messages from RabbitMQ.
+"""Loading a CSV file into PostgreSQL, and consuming messages from RabbitMQ.
 
 Both servers run on the same machine, so their cost is included. Invariant: a result counts only if
 every row is stored exactly once, or every message has run.
@@ -24,12 +24,14 @@ from tests.connectors import rabbitmq_server
 ROWS: Final = 27_004
 """The number of flights from New York in one month."""
 _CSV: Final = f"a CSV of {ROWS:,} flights into PostgreSQL, upsert, exactly once"
-INSERTED: Final = Goal("W8", f"{_CSV}: all new", "rows/s", 8_000, at_least=True)
-CHANGED: Final = Goal("W8", f"{_CSV}: all there", "rows/s", 8_000, at_least=True)
-BY_CPU: Final = Goal("W8", "that, for each second of a processor of all of them", "rows")
+INSERTED: Final = Goal("sql-upsert", f"{_CSV}: all new", "rows/s", 8_000, at_least=True)
+CHANGED: Final = Goal("sql-upsert", f"{_CSV}: all there", "rows/s", 8_000, at_least=True)
+BY_CPU: Final = Goal("sql-upsert", "that, for each second of a processor of all of them", "rows")
 """Depends little on other load on the machine."""
-MESSAGES: Final = Goal("W9", "messages of RabbitMQ, each an execution", "executions/s")
-SHARE: Final = Goal("W9", "that, part of the rate of batches just before", "%", 70, at_least=True)
+MESSAGES: Final = Goal("rabbitmq", "messages of RabbitMQ, each an execution", "executions/s")
+SHARE: Final = Goal(
+    "rabbitmq", "that, part of the rate of batches just before", "%", 70, at_least=True
+)
 
 ENVIRONMENT: Final = "servers"
 _WITHIN_S: Final = 600.0
@@ -65,7 +67,7 @@ _TABLE: Final = """
 """
 
 
-async def w8(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure_upsert(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Load the file twice: into an empty table, and then with changed values."""
     async with postgresql_server.running() as database:
         await database.run(_TABLE)
@@ -91,8 +93,8 @@ async def w8(site: BenchCluster, figures: Figures, scale: Scale) -> None:
             figures.note(BY_CPU, ROWS / (after.total() - before.total()))
 
 
-async def w9(site: BenchCluster, figures: Figures, scale: Scale) -> None:
-    """Measure batch submissions as in W1, and then the same number of queued messages."""
+async def measure_rabbitmq(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+    """Measure batch submissions as in `throughput`, and then as many queued messages."""
     count = 5_000 if scale.is_quick else 30_000
     await site.load("batches", callers=4, count=1_000)
     batches: LoadUsage = await site.load("batches", callers=4, count=count)

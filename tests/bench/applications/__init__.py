@@ -1,1 +1,1 @@
-"""W14: change data capture, HL7 parsing and imported APIs."""
+"""Change data capture, HL7 parsing and imported APIs."""

@@ -12,7 +12,9 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 from tests.components import postgresql_server
 
-CHANGES: Final = Goal("W14", "PostgreSQL changes into executions", "rows/s", 5_000, at_least=True)
+CHANGES: Final = Goal(
+    "applications", "PostgreSQL changes into executions", "rows/s", 5_000, at_least=True
+)
 
 _ROWS_PER_TRANSACTION: Final = 100
 _TABLES: Final = (

@@ -9,7 +9,7 @@ from molecule.component.formats.reading import read_all
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 
-PARSED: Final = Goal("W14", "HL7 v2 parsing, per core", "messages/s", 2_000, at_least=True)
+PARSED: Final = Goal("applications", "HL7 v2 parsing, per core", "messages/s", 2_000, at_least=True)
 
 _HEADER: Final = "MSH|^~\\&|LAB|NORTH|EHR|NORTH|20260131120000||{kind}|{number}|P|2.5.1"
 _PATIENT: Final = (

@@ -18,8 +18,8 @@ from tests.bench import machine
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 
-IMPORT: Final = Goal("W14", "import of a 10 MB OpenAPI description", "s", 10)
-OVERHEAD: Final = Goal("W14", "CPU added by an imported operation", "%", 10)
+IMPORT: Final = Goal("applications", "import of a 10 MB OpenAPI description", "s", 10)
+OVERHEAD: Final = Goal("applications", "CPU added by an imported operation", "%", 10)
 
 _DESCRIPTION_BYTES: Final = 10_000_000
 _CALLS_PER_SAMPLE: Final = 20

@@ -1,1 +1,1 @@
-"""W17: searches over a million finished executions, and a backlog of a million."""
+"""Searches over a million finished executions, and a backlog of a million."""

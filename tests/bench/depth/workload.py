@@ -1,4 +1,4 @@
-"""W17: search times over a large history, and memory and drain rate with a large backlog.
+"""Search times over a large history, and memory and drain rate with a large backlog.
 
 Both are written directly into the state stores of stopped voters. The drain rate is a sample at
 full depth, and its baseline is a backlog that is just large enough for the same sample.
@@ -24,9 +24,11 @@ from tests.bench.depth import large_backlog, large_history
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.processes import BACKLOG_PROCESSES, ENVIRONMENT, backlog_name
 
-SEARCH: Final = Goal("W17", "slowest search over 1,000,000 finished executions", "ms", 200)
-MEMORY: Final = Goal("W17", "node process memory (PSS) with 1,000,000 pending", "MB", 1_000)
-DRAIN: Final = Goal("W17", "drain rate with 1,000,000 pending, relative", "%", 80, at_least=True)
+SEARCH: Final = Goal("large-state", "slowest search over 1,000,000 finished executions", "ms", 200)
+MEMORY: Final = Goal("large-state", "node process memory (PSS) with 1,000,000 pending", "MB", 1_000)
+DRAIN: Final = Goal(
+    "large-state", "drain rate with 1,000,000 pending, relative", "%", 80, at_least=True
+)
 
 _KEYS_PER_PROCESS: Final = 50
 _DRAIN_S_MAX: Final = 60
@@ -40,8 +42,7 @@ class _Drained(NamedTuple):
     cpu_us_each: int
 
 
-async def w17(site: BenchCluster, figures: Figures, scale: Scale) -> None:
-    """Run W17 once."""
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     count, sample = (50_000, 2_000) if scale.is_quick else (1_000_000, 15_000)
     await _submit_paused(site, sample + 3_000)
     empty = await _drain(site, sample, poll_s=0.25)

@@ -1,1 +1,1 @@
-"""W16: how throughput and the leader's CPU time change with the load and the cluster's size."""
+"""How throughput and the leader's CPU time change with the load and the cluster's size."""

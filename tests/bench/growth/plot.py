@@ -1,4 +1,4 @@
-"""Draw the results of W16 as an SVG image: one column of two charts for each varied quantity."""
+"""Draw the `scaling` workload as an SVG image: a column of two charts for each varied quantity."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -26,7 +26,7 @@ class _Point(NamedTuple):
 
 
 def svg(result: Mapping[str, Any]) -> str:
-    """Return the image for the result of a benchmark that included W16."""
+    """Return the image for the result of a benchmark that included `scaling`."""
     columns = _points_by_axis(result["figures"])
     width, height = 2 * _MARGIN + 3 * _COLUMN + _WIDTH, 2 * _ROW + 2 * _MARGIN
     parts = [
@@ -62,7 +62,7 @@ def _caption(result: Mapping[str, Any]) -> str:
 def _points_by_axis(figures: Sequence[Mapping[str, Any]]) -> dict[str, list[_Point]]:
     columns = defaultdict(list)
     for figure in figures:
-        if figure["workload"] == "W16":
+        if figure["workload"] == "scaling":
             notes = figure["notes"]
             leader_us = median(note["cpu_us_each"]["leader"] for note in notes)
             point = _Point(notes[0]["position"], figure["median"], leader_us)

@@ -1,4 +1,4 @@
-"""W16: run the one-step `map` process while one quantity at a time varies."""
+"""Run the one-step `map` process while one quantity at a time varies."""
 
 import contextlib
 import secrets
@@ -16,7 +16,7 @@ from tests.bench.peer.client import Call
 from tests.bench.peer.molecule_system import MoleculeSystem
 from tests.bench.peer.system import INPUT, load
 
-NAME: Final = "W16"
+NAME: Final = "scaling"
 
 _CALLERS: Final = (1, 4, 16, 64, 256)
 _DOCUMENT_KB: Final = (1, 10, 100, 1_000)
@@ -48,7 +48,7 @@ class _Recorder:
         )
 
 
-async def w16(figures: Figures, scale: Scale) -> None:
+async def measure(figures: Figures, scale: Scale) -> None:
     """Measure every point once, on four clusters in turn."""
     record = _Recorder(figures, 1.0 if scale.is_quick else 2.0)
     for voters in (1, 3, 5):

@@ -1,1 +1,1 @@
-"""W13: the cost of hubs and sites."""
+"""The cost of hubs and sites."""

@@ -15,7 +15,7 @@ from tests.bench.figures import Figures, Goal, Scale, quantile
 from tests.bench.hybrid import hub_api, loop_probe, simulated_site
 from tests.bench.hybrid.simulated_site import ENVIRONMENT, PROCESSES, SimulatedSite
 
-RECONNECTION: Final = Goal("W13", "200 sites reconnect and report", "s")
+RECONNECTION: Final = Goal("hybrid", "200 sites reconnect and report", "s")
 
 _SITES: Final = 200
 _LAG_MS_MAX: Final = 50
@@ -100,7 +100,7 @@ async def _measured(hub: BenchCluster, figures: Figures, situation: str) -> Asyn
         seconds, cpu_s = time.monotonic() - started_s, machine.cpu_seconds(roles) - before
     for name, share in (("p99", 0.99), ("maximum", 1.0)):
         figures.note(
-            Goal("W13", f"hub loop lag, {situation}, {name}", "ms", _LAG_MS_MAX),
+            Goal("hybrid", f"hub loop lag, {situation}, {name}", "ms", _LAG_MS_MAX),
             quantile(recorded.lag_ms, share),
             without_cpu_wait_ms=round(quantile(recorded.stall_ms, share), 1),
             leader_cpu_share=round(cpu_s["node"] / seconds, 2),

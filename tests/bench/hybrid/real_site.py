@@ -17,10 +17,10 @@ from tests.bench.hybrid import hub_api
 
 ENVIRONMENT: Final = "plant"
 
-DEPLOYMENT: Final = Goal("W13", "deployment active at a site", "ms", worst=2_000)
-BY_LEADER: Final = Goal("W13", "latency added by the hub's leader, p50", "ms", 10)
-BY_FOLLOWER: Final = Goal("W13", "latency added by a hub follower, p50", "ms", 10)
-THROUGHPUT: Final = Goal("W13", "site throughput lost to a hub", "%", 5.0)
+DEPLOYMENT: Final = Goal("hybrid", "deployment active at a site", "ms", worst=2_000)
+BY_LEADER: Final = Goal("hybrid", "latency added by the hub's leader, p50", "ms", 10)
+BY_FOLLOWER: Final = Goal("hybrid", "latency added by a hub follower, p50", "ms", 10)
+THROUGHPUT: Final = Goal("hybrid", "site throughput lost to a hub", "%", 5.0)
 
 _SITE: Final = "real"
 _PROCESSES: Final = 10

@@ -10,7 +10,7 @@ from tests.bench.hybrid import fleet, loop_probe, real_site
 SETTINGS: Final = {"MOLECULE_SITE__LISTENERS": f"{real_site.ENVIRONMENT}/*"}
 
 
-async def w13(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure the real site first, so that the simulated sites do not take its CPU time."""
     hub = BenchCluster(site.folder / "hub", Layout(hub=True))
     loop_probe.install(hub.extension_folder)

@@ -1,4 +1,4 @@
-"""W15: throughput and latency of a `map` step and of three durable HTTP calls."""
+"""Throughput and latency of a `map` step and of three durable HTTP calls."""
 
 from statistics import median
 from typing import Final
@@ -11,10 +11,10 @@ from tests.bench.peer.system import Process, System, load
 
 _CALLERS: Final = 128
 
-MAP_RATE: Final = Goal("W15", "one `map` step, 128 callers", "executions/s")
-CALLS_RATE: Final = Goal("W15", "three durable HTTP calls, 128 callers", "executions/s")
-MAP_LATENCY: Final = Goal("W15", "one `map` step, one caller, p50", "ms")
-CALLS_LATENCY: Final = Goal("W15", "three durable HTTP calls, one caller, p50", "ms")
+MAP_RATE: Final = Goal("map-and-calls", "one `map` step, 128 callers", "executions/s")
+CALLS_RATE: Final = Goal("map-and-calls", "three durable HTTP calls, 128 callers", "executions/s")
+MAP_LATENCY: Final = Goal("map-and-calls", "one `map` step, one caller, p50", "ms")
+CALLS_LATENCY: Final = Goal("map-and-calls", "three durable HTTP calls, one caller, p50", "ms")
 
 _ROWS: Final[tuple[tuple[Goal, Process, int], ...]] = (
     (MAP_LATENCY, "mapped", 1),
@@ -25,7 +25,7 @@ _ROWS: Final[tuple[tuple[Goal, Process, int], ...]] = (
 """Latency comes first, so that no background work is left over from the throughput runs."""
 
 
-async def w15(site: BenchCluster, figures: Figures, scale: Scale) -> None:
+async def measure_on_cluster(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure Molecule alone."""
     system = MoleculeSystem(site)
     await warm_up(system)

@@ -14,7 +14,7 @@ from tests.bench.peer.client import Call
 from tests.bench.peer.system import System
 from tests.bench.target import Target
 
-FAILOVER: Final = Goal("W15", "whole node killed, idempotent work in flight done", "ms")
+FAILOVER: Final = Goal("map-and-calls", "whole node killed, idempotent work in flight done", "ms")
 
 _EXECUTIONS: Final = 48
 _WITHIN_S: Final = 45.0

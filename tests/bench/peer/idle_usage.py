@@ -9,9 +9,9 @@ from tests.bench import machine
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.peer.system import System
 
-MEMORY: Final = Goal("W15", "idle memory (PSS), before the load", "MB")
-MEMORY_AFTER_LOAD: Final = Goal("W15", "idle memory (PSS), after the load", "MB")
-CPU: Final = Goal("W15", "idle CPU", "% of a core")
+MEMORY: Final = Goal("map-and-calls", "idle memory (PSS), before the load", "MB")
+MEMORY_AFTER_LOAD: Final = Goal("map-and-calls", "idle memory (PSS), after the load", "MB")
+CPU: Final = Goal("map-and-calls", "idle CPU", "% of a core")
 
 
 async def measure(system: System, figures: Figures, scale: Scale) -> None:

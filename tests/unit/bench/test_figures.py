@@ -3,8 +3,8 @@
 from tests.bench.figures import Figures, Goal, quantile, rounded
 from tools import performance_tables
 
-RATE = Goal("W1", "rate", "executions/s", 1_000, at_least=True)
-TIME = Goal("W3", "time", "ms", 300, worst=1_000)
+RATE = Goal("throughput", "rate", "executions/s", 1_000, at_least=True)
+TIME = Goal("failover", "time", "ms", 300, worst=1_000)
 
 
 def test_a_rate_is_met_from_its_goal_on() -> None:
@@ -19,7 +19,7 @@ def test_a_time_is_missed_by_its_median_or_by_its_worst() -> None:
 
 
 def test_without_a_goal_nothing_is_missed() -> None:
-    assert Goal("W1", "told", "ms").met_by([1.0]) is None
+    assert Goal("throughput", "told", "ms").met_by([1.0]) is None
 
 
 def test_runs_of_one_figure_come_together_in_order() -> None:
@@ -29,7 +29,7 @@ def test_runs_of_one_figure_come_together_in_order() -> None:
     figures.note(TIME, 12.34)
     first, second = figures.documents()
     assert first == {
-        "workload": "W1",
+        "workload": "throughput",
         "name": "rate",
         "unit": "executions/s",
         "goal": "at least 1,000",
@@ -64,7 +64,12 @@ def test_the_table_shows_each_figure_beside_its_goal_and_the_clients_share() -> 
         "figures": figures.documents(),
     }
     drawn = performance_tables.table(result)
-    row = "| W1: rate | 1,200 executions/s (1) | at least 1,000: met |"
+    row = "| Rate | 1,200 executions/s (1) | at least 1,000: met |"
     assert row in drawn
     assert "for a comparison only" in drawn
     assert "The client used up to 3% of the CPU time." in drawn
+
+    figures.note(TIME, 200)
+    drawn = performance_tables.table({**result, "figures": figures.documents()})
+    assert "| `throughput`: rate |" in drawn
+    assert "| `failover`: time |" in drawn

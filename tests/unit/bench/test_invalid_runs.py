@@ -36,7 +36,7 @@ async def nothing(_site: BenchCluster, _figures: Figures, _scale: Scale) -> None
     """A workload that breaks nothing."""
 
 
-async def measured(seen: Seen, name: str = "W1") -> None:
+async def measured(seen: Seen, name: str = "throughput") -> None:
     known = bench.WORKLOADS[name]
     workload = bench.Workload(nothing, known.keeps_processes, known.keeps_leader)
     await bench._measure(
@@ -49,13 +49,13 @@ async def test_the_same_leader_and_processes_are_no_disturbance() -> None:
     await measured(Seen(epochs=[3, 3], after={**gone, 20: "n1 worker"}))
 
 
-@pytest.mark.parametrize("name", ["W1", "W2", "W4", "W5"])
+@pytest.mark.parametrize("name", ["throughput", "latency", "backlog", "idle"])
 async def test_another_leader_fails_the_run(name: str) -> None:
     with pytest.raises(Disturbed, match="the leader changed"):
         await measured(Seen(epochs=[3, 4]), name)
 
 
-@pytest.mark.parametrize("name", ["W1", "W2", "W5"])
+@pytest.mark.parametrize("name", ["throughput", "latency", "idle"])
 async def test_a_process_that_died_fails_the_run(name: str) -> None:
     after = {11: "n1 node", 20: "n1 worker"}
     with pytest.raises(Disturbed, match="exited although no fault was injected: n1 worker"):
