@@ -7,43 +7,21 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
-from pydantic import BaseModel
-
 from chaos.report.record import reliability
-from molecule.config import FORMER_LIMIT_NAMES, Limits, NodeConfig, Timing
+from molecule.config import NodeConfig, Timing
 from molecule.definition.resources import notification_routes
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
 from molecule.model.settings.backup_settings import BackupSettings
+from molecule.model.settings.hybrid_settings import HubSettings, SiteSettings
+from molecule.model.settings.network_settings import NetworkSettings
 from molecule.model.settings.oidc_settings import OidcSettings
+from molecule.model.settings.storage_settings import Headroom, Retention
+from molecule.model.settings.telemetry_settings import TelemetrySettings
 from molecule.model.settings.vault_settings import VaultSettings
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
-from tools.markdown_format import default_value, table
 from tools.performance_tables import performance
-
-_SETTING_DESCRIPTIONS: Final = {
-    "cluster": "Name of the cluster. Node certificates include it.",
-    "id": "Name of this node. It must never change.",
-    "data": "Data directory. No other node may use it.",
-    "rpc": "Address at which other nodes reach this node.",
-    "http": "Address on which the node serves HTTPS.",
-    "labels": "Key-value pairs that `placement` can select.",
-    "zone": "Availability zone of the node.",
-    "workers": "Number of worker processes.",
-    "tls": "Files for TLS between nodes: `ca`, `certificate` and `key`.",
-    "master_key": "Key that encrypts stored credentials, as `env:NAME` or `file:PATH`.",
-    "backup": "See [backups](#backups).",
-    "every_ms": "Interval between backups.",
-    "timing_profile": "`relaxed` multiplies every duration by four.",
-    "timing": "See [durations](#durations).",
-    "limits": "See [limits](#limits).",
-    "headroom": "See [disk space](#disk-space).",
-    "retention": "See [retention](#retention).",
-    "log_level": "Lowest level that is logged.",
-    "log_format": "Format of log lines. `text` is easier to read in a terminal.",
-    "telemetry": "See [logs and traces](../operations/logs-and-traces.md).",
-}
-"""Used for the settings whose model field has no description."""
+from tools.settings_reference import former_limit_names, limits, settings
 
 
 def state_diagram() -> str:
@@ -58,38 +36,24 @@ def state_diagram() -> str:
     return "\n".join([*lines, "```"])
 
 
-def _settings_table(model: type[BaseModel]) -> str:
-    rows = []
-    for name, field in model.model_fields.items():
-        default = "required" if field.is_required() else default_value(field.get_default())
-        rows.append(
-            (f"`{name}`", default, field.description or _SETTING_DESCRIPTIONS.get(name, ""))
-        )
-    return table(("Field", "Default", "Description"), rows)
-
-
-def _defaults_table(model: type[BaseModel], heading: str) -> str:
-    rows = [(f"`{name}`", f"{field.default:,}") for name, field in model.model_fields.items()]
-    return table(("Name", heading), rows)
-
-
-def _limits() -> str:
-    renamed = ", ".join(f"`{old}` (now `{new}`)" for new, old in FORMER_LIMIT_NAMES.items())
-    return (
-        f"{_defaults_table(Limits, 'Default')}\n\n"
-        f"These former names still work, but setting both names of a limit is an error: {renamed}."
-    )
-
-
 GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "states": state_diagram,
     "metrics": metric_reference.metrics,
-    "settings": partial(_settings_table, NodeConfig),
-    "backups": partial(_settings_table, BackupSettings),
-    "oidc settings": partial(_settings_table, OidcSettings),
-    "vault settings": partial(_settings_table, VaultSettings),
-    "timings": partial(_defaults_table, Timing, "Default (ms)"),
-    "limits": _limits,
+    "settings": partial(settings, NodeConfig),
+    "backups": partial(settings, BackupSettings),
+    "oidc settings": partial(settings, OidcSettings),
+    "vault settings": partial(settings, VaultSettings),
+    "hub settings": partial(settings, HubSettings),
+    "site settings": partial(settings, SiteSettings),
+    "network settings": partial(settings, NetworkSettings),
+    "telemetry settings": partial(settings, TelemetrySettings),
+    "headroom": partial(settings, Headroom),
+    "retention": partial(settings, Retention),
+    "timings": partial(settings, Timing),
+    "limits": limits,
+    "internal limits": partial(limits, "Internal"),
+    "fixed limits": partial(limits, "Fixed"),
+    "former limit names": former_limit_names,
     "components": component_reference.components,
     "routes": partial(component_reference.field_table, notification_routes.FIELDS),
     "performance": performance,

@@ -28,9 +28,8 @@ def test_the_pages_name_every_component_and_limit() -> None:
     names = {component.type for component in registry.discover(extensions=False).components()}
     reference = component_reference.components()
     assert all(f"### `{name}`" in reference for name in names)
-    assert all(
-        f"`{name}`" in generated_sections.GENERATORS["limits"]() for name in Limits.model_fields
-    )
+    page = (ROOT / "docs/reference/configuration.md").read_text("utf-8")
+    assert all(f"\n| `{name}` | " in page for name in Limits.model_fields)
     settings = generated_sections.GENERATORS["settings"]()
     assert all(f"`{name}`" in settings for name in NodeConfig.model_fields)
 

@@ -19,6 +19,7 @@ class BackupSettings(BaseModel):
         ),
     )
     every_ms: int = Field(3_600_000, ge=1_000, le=31 * 86_400_000)
+    """Interval between backups."""
     log_every_ms: int = Field(
         60_000,
         ge=0,

@@ -9,7 +9,8 @@ class NetworkSettings(Settings):
     """Probe settings. The leader's interval applies, so give all voters the same values."""
 
     automatic_probes: bool = True
-    """Whether this node probes periodically and for `apply --plan`, and schedules such probes."""
+    """Whether to probe periodically and for `apply --plan`. `molecule up` turns this off."""
     probe_interval_ms: int = Field(300_000, ge=1_000)
+    """Time between probes. A new destination is probed within about ten seconds."""
     far_latency_ms: int = Field(50, ge=1)
     """The round-trip time above which `apply --plan` reports a destination as far away."""

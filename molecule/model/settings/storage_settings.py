@@ -47,6 +47,7 @@ class Headroom(Settings):
         2, ge=0, le=20, description="Size of the disk reserve, as a percentage of the volume."
     )
     reserve_bytes_min: int = Field(512 * 1024 * 1024, ge=64 * 1024)
+    """Minimum size of the reserve, which lets accepted work finish on a full disk."""
     reserve_held_from_percent: int = Field(
         50,
         ge=0,
@@ -54,9 +55,13 @@ class Headroom(Settings):
         description="Disk usage, in percent, from which the reserve is allocated as a real file.",
     )
     purge_early_percent: int = Field(80, ge=1, le=99)
+    """Disk usage at which data is purged before its retention period ends."""
     documents_refused_percent: int = Field(90, ge=1, le=99)
+    """Disk usage at which submissions with documents over `payload_inline_bytes_max` get 507."""
     submissions_refused_percent: int = Field(95, ge=1, le=100)
+    """Disk usage at which all submissions get 507, as they do when only the reserve is free."""
     measure_every_ms: int = Field(1_000, ge=50, le=60_000)
+    """Interval between checks of the disk usage."""
 
     def reserve_bytes(self, volume_bytes: int) -> int:
         """Return the size of the disk reserve on a volume of this size."""
@@ -93,9 +98,13 @@ class Retention(Settings):
     """
 
     completed_documents_ms: int = _retention_field(7)
+    """How long inputs and results of COMPLETED executions are kept."""
     failed_documents_ms: int = _retention_field(30)
+    """How long those of FAILED and CANCELLED executions, and closed dead letters, are kept."""
     timelines_ms: int = _retention_field(30)
+    """How long the events of an execution are kept."""
     history_ms: int = _retention_field(90)
+    """How long an execution's record is kept. Its documents and timeline are purged with it."""
     audit_ms: int = Field(
         365 * _DAY_MS,
         ge=1_000,
@@ -103,9 +112,13 @@ class Retention(Settings):
         description="How long audit records are kept. They are never purged early.",
     )
     completed_documents_bytes_max: int = _size_limit_field(20 * _GB)
+    """Size limit of `completed_documents`."""
     failed_documents_bytes_max: int = _size_limit_field(20 * _GB)
+    """Size limit of `failed_documents`."""
     timelines_bytes_max: int = _size_limit_field(10 * _GB)
+    """Size limit of `timelines`."""
     history_bytes_max: int = _size_limit_field(10 * _GB)
+    """Size limit of `history`."""
     versions_max: int = Field(
         0,
         ge=0,
@@ -124,7 +137,9 @@ class Retention(Settings):
         ),
     )
     every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
+    """Interval between purges."""
     measure_every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
+    """Interval between measurements of each class's size."""
 
     def kept_ms(self, retention_class: str) -> int:
         """Return the retention period of `retention_class`."""

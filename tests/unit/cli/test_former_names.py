@@ -7,8 +7,9 @@ import pytest
 
 from molecule.cli.local.serve import node_config
 from molecule.cluster.state import replicated_limits
-from molecule.config import FORMER_LIMIT_NAMES, NodeConfig
+from molecule.config import NodeConfig
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.limits import FORMER_LIMIT_NAMES
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 

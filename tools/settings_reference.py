@@ -1,0 +1,64 @@
+"""Generates the tables of the configuration reference from the settings models.
+
+A setting is described by its field's `description` or by the docstring below it. Python discards
+such docstrings, so they cost a node nothing, and this module reads them from the source.
+"""
+
+import ast
+import inspect
+import re
+from collections.abc import Iterable
+from itertools import pairwise
+
+from pydantic import BaseModel
+
+from molecule.model.settings.limits import FORMER_LIMIT_NAMES, Limits
+from tools.markdown_format import code_list, default_value, table
+
+
+def descriptions(model: type[BaseModel]) -> dict[str, str]:
+    """Return the description of each field, or an empty string for a field without one."""
+    (definition,) = ast.parse(inspect.getsource(model)).body
+    docstrings = {}
+    for pair in pairwise(ast.iter_child_nodes(definition)):
+        match pair:
+            case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(ast.Constant(str(text))):
+                docstrings[name] = " ".join(text.split())
+    return {
+        name: field.description or docstrings.get(name, "")
+        for name, field in model.model_fields.items()
+    }
+
+
+def settings(model: type[BaseModel], names: Iterable[str] = ()) -> str:
+    """Return the table of the named fields, or of all fields."""
+    described = descriptions(model)
+    rows = []
+    for name in names or described:
+        field = model.model_fields[name]
+        default = "required" if field.is_required() else _format_default(field.get_default())
+        rows.append((f"`{name}`", default, described[name]))
+    return table(("Field", "Default", "Description"), rows)
+
+
+def _format_default(value: object) -> str:
+    if isinstance(value, tuple) and value:
+        return code_list(value)
+    return f"{value:,}" if type(value) is int else default_value(value)
+
+
+def limits(kind: str = "") -> str:
+    """Return a table for each group of limits whose heading has the prefix `kind`, or none."""
+    sections = []
+    for group in inspect.getsource(Limits).split("# ---- ")[1:]:
+        prefix, _, title = group.partition("\n")[0].rpartition(": ")
+        if prefix == kind:
+            names = re.findall(r"^    (\w+): int = ", group, re.MULTILINE)
+            sections.append(f"### {title[0].upper()}{title[1:]}\n\n{settings(Limits, names)}")
+    return "\n\n".join(sections)
+
+
+def former_limit_names() -> str:
+    """Return the table of renamed limits."""
+    rows = ((f"`{old}`", f"`{new}`") for new, old in FORMER_LIMIT_NAMES.items())
+    return table(("Former name", "Current name"), rows)
