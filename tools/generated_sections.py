@@ -21,7 +21,7 @@ from molecule.model.settings.telemetry_settings import TelemetrySettings
 from molecule.model.settings.vault_settings import VaultSettings
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
 from tools.performance_tables import performance
-from tools.settings_reference import former_limit_names, limits, settings
+from tools.settings_reference import defaults, former_limit_names, limits, settings
 
 
 def state_diagram() -> str:
@@ -49,7 +49,8 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "telemetry settings": partial(settings, TelemetrySettings),
     "headroom": partial(settings, Headroom),
     "retention": partial(settings, Retention),
-    "timings": partial(settings, Timing),
+    "durations": partial(settings, Timing),
+    "timings": partial(defaults, Timing, "Default (ms)"),
     "limits": limits,
     "internal limits": partial(limits, "Internal"),
     "fixed limits": partial(limits, "Fixed"),

@@ -9,11 +9,17 @@ import inspect
 import re
 from collections.abc import Iterable
 from itertools import pairwise
+from typing import Final
 
 from pydantic import BaseModel
 
 from molecule.model.settings.limits import FORMER_LIMIT_NAMES, Limits
 from tools.markdown_format import code_list, default_value, table
+
+_UNITS: Final = {
+    "ms": (("d", 86_400_000), ("h", 3_600_000), ("min", 60_000)),
+    "bytes": (("GiB", 1024**3), ("MiB", 1024**2), ("KiB", 1024)),
+}
 
 
 def descriptions(model: type[BaseModel]) -> dict[str, str]:
@@ -36,15 +42,27 @@ def settings(model: type[BaseModel], names: Iterable[str] = ()) -> str:
     rows = []
     for name in names or described:
         field = model.model_fields[name]
-        default = "required" if field.is_required() else _format_default(field.get_default())
+        default = "required" if field.is_required() else _format_default(name, field.get_default())
         rows.append((f"`{name}`", default, described[name]))
     return table(("Field", "Default", "Description"), rows)
 
 
-def _format_default(value: object) -> str:
+def _format_default(name: str, value: object) -> str:
     if isinstance(value, tuple) and value:
         return code_list(value)
-    return f"{value:,}" if type(value) is int else default_value(value)
+    if type(value) is not int:
+        return default_value(value)
+    for word in name.split("_"):
+        for unit, size in _UNITS.get(word, ()):
+            if value and value % size == 0:
+                return f"{value:,} ({value // size} {unit})"
+    return f"{value:,}"
+
+
+def defaults(model: type[BaseModel], heading: str) -> str:
+    """Return the table of a model's numeric defaults, without descriptions."""
+    rows = ((f"`{name}`", f"{field.default:,}") for name, field in model.model_fields.items())
+    return table(("Name", heading), rows)
 
 
 def limits(kind: str = "") -> str:
