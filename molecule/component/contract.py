@@ -9,10 +9,10 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
 
-from molecule.component.batches.contract import RowKeys, Timeouts
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.http_answer import Answer
 from molecule.expression.names import Names
@@ -180,6 +180,39 @@ class ReportSent(Protocol):
         `host` defaults to the connection's host, and may also be a name such as `site:NAME`.
         `size_bytes` defaults to the size of the prepared request's content.
         """
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class RowKeys:
+    """The effect key of each row of a write.
+
+    `scope` is the same for all generated keys of a step and an execution, and empty if the step has
+    its own `effect_key`. If `numbers` is set, each key is `head`, a number and `tail`.
+    """
+
+    scope: str
+    listed: Sequence[EffectKey] = ()
+    head: str = ""
+    numbers: Sequence[int] | None = None
+    tail: str = ""
+
+    def all(self) -> Sequence[EffectKey]:
+        """Return the keys in row order."""
+        if self.numbers is None:
+            return self.listed
+        return [EffectKey(f"{self.head}{number}{self.tail}") for number in self.numbers]
+
+
+class Timeouts(Protocol):
+    """The timeouts of a call that may run for as long as it makes progress."""
+
+    def limit(self, seconds: float) -> AbstractAsyncContextManager[None]:
+        """Raise `TimeoutError` after `seconds` without a `restart`."""
+        ...
+
+    def restart(self) -> None:
+        """Start all timeouts again."""
         ...
 
 

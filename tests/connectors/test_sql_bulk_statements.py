@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.component.batches.contract import RowKeys
+from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TableWrite

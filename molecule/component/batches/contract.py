@@ -4,24 +4,16 @@ Invariant: these methods give the same documents and errors as the component's o
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
+from typing import Any, Final, Protocol, runtime_checkable
 
+from molecule.component.batches.list_builder import Spilled
+from molecule.component.contract import CallContext, Reply, StepContext
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
-from molecule.model.naming.ids import EffectKey
 
-if TYPE_CHECKING:
-    from molecule.component.contract import CallContext, Reply, StepContext
-
-SHORT_LIST_MAX: Final = 1_000
-"""A step's output of up to this many documents is not held in batches."""
-BATCH_ROWS: Final = 16_384
-BATCH_BYTES: Final = 8 * 1024 * 1024
-"""The size of a batch's values as JSON, beyond which no more rows are added."""
 NO_BATCHES: Final = "no_batches"
 """The error code with which an operation asks to be given one document at a time."""
 
@@ -43,14 +35,6 @@ class RowsStep(Protocol):
         ...
 
 
-class Spilled(Protocol):
-    """Bytes that are kept in memory or in an encrypted temporary file, until they are unused."""
-
-    def read(self) -> bytes:
-        """Return the bytes."""
-        ...
-
-
 def _needs_cluster(*_arguments: object) -> bytes:
     raise StepError("this list has no access to a cluster", error_class=ErrorClass.PERMANENT)
 
@@ -64,7 +48,7 @@ class LongList:
     """Yields the list in order, and may be called repeatedly. The rows of a batch share their
     properties, and `context` returns their step context.
     """
-    context: Callable[[Rows], "StepContext"]
+    context: Callable[[Rows], StepContext]
     spill: Callable[[bytes], Spilled]
     keep: Callable[[bytes], DocumentRef]
     """Stores one part of a `Stored` value in the cluster."""
@@ -88,27 +72,6 @@ class LongListStep(Protocol):
     def process_long_list(self, source: LongList) -> Iterable[Rows | Document]:
         """Yield the output in order. A `StepError` fails all documents, as in `process_list`."""
         ...
-
-
-@dataclass(frozen=True, slots=True)
-class RowKeys:
-    """The effect key of each row of a write.
-
-    `scope` is the same for all generated keys of a step and an execution, and empty if the step has
-    its own `effect_key`. If `numbers` is set, each key is `head`, a number and `tail`.
-    """
-
-    scope: str
-    listed: Sequence[EffectKey] = ()
-    head: str = ""
-    numbers: Sequence[int] | None = None
-    tail: str = ""
-
-    def all(self) -> Sequence[EffectKey]:
-        """Return the keys in row order."""
-        if self.numbers is None:
-            return self.listed
-        return [EffectKey(f"{self.head}{number}{self.tail}") for number in self.numbers]
 
 
 @runtime_checkable
@@ -142,15 +105,3 @@ def blame_row(error: StepError, row: int | None) -> None:
 def refuse_batches(reason: str) -> StepError:
     """Return the error that makes the engine send the step's documents one at a time."""
     return StepError(reason, error_class=ErrorClass.DATA, error_code=NO_BATCHES)
-
-
-class Timeouts(Protocol):
-    """The timeouts of a call that may run for as long as it makes progress."""
-
-    def limit(self, seconds: float) -> AbstractAsyncContextManager[None]:
-        """Raise `TimeoutError` after `seconds` without a `restart`."""
-        ...
-
-    def restart(self) -> None:
-        """Start all timeouts again."""
-        ...

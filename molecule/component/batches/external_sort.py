@@ -11,7 +11,7 @@ from itertools import chain, islice, repeat, zip_longest
 from operator import is_
 from typing import Any, Final
 
-from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, Spilled
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS, Spilled
 from molecule.expression.expression import NOTHING
 from molecule.model.encoding import payload
 from molecule.model.encoding.columns import Column

@@ -1,17 +1,29 @@
 """Collect the values that an operation reads, and turn them into batches once they are many."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
-from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS, SHORT_LIST_MAX, Spilled
 from molecule.model.document import Batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.rows import Rows
 from molecule.model.errors import StepError
 
+SHORT_LIST_MAX: Final = 1_000
+"""A step's output of up to this many documents is not held in batches."""
+BATCH_ROWS: Final = 16_384
+BATCH_BYTES: Final = 8 * 1024 * 1024
+"""The size of a batch's values as JSON, beyond which no more rows are added."""
 _BATCHES_MAX: Final = 16_384
 """Every checkpoint lists all batches."""
+
+
+class Spilled(Protocol):
+    """Bytes that are kept in memory or in an encrypted temporary file, until they are unused."""
+
+    def read(self) -> bytes:
+        """Return the bytes."""
+        ...
 
 
 class _InMemory(bytes):

@@ -5,7 +5,7 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.batches.contract import SHORT_LIST_MAX
+from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation

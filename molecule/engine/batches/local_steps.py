@@ -8,7 +8,8 @@ from enum import Enum, auto
 from itertools import takewhile
 from typing import Final
 
-from molecule.component.batches.contract import SHORT_LIST_MAX, LongListStep, RowsStep
+from molecule.component.batches.contract import LongListStep, RowsStep
+from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import progress
 from molecule.engine.flow import error_catching, step_contexts, step_outcomes, whole_lists

@@ -9,7 +9,8 @@ step.
 
 from typing import Final
 
-from molecule.component.batches.contract import BATCH_ROWS, NO_BATCHES, BatchOperation
+from molecule.component.batches.contract import NO_BATCHES, BatchOperation
+from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import error_catching, step_contexts

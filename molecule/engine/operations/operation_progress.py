@@ -5,7 +5,7 @@
 
 from typing import Any
 
-from molecule.component.batches.contract import SHORT_LIST_MAX
+from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode
 from molecule.engine.batches import progress, writes

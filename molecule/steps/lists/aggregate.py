@@ -9,8 +9,9 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.batches import external_sort
-from molecule.component.batches.contract import BATCH_ROWS, LongList
+from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort, Record
+from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.batches.mapping import evaluate_columns
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext

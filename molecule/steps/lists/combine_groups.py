@@ -11,7 +11,8 @@ from functools import partial
 from itertools import repeat
 from typing import Any, Final
 
-from molecule.component.batches.contract import LongList, Spilled
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_builder import Spilled
 from molecule.component.batches.mapping import evaluate_column
 from molecule.expression.expression import Expression
 from molecule.model.encoding import payload

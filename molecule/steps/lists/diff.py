@@ -7,8 +7,9 @@ from itertools import chain
 from typing import Any, Final, TypeVar
 
 from molecule.component import document_lists
-from molecule.component.batches.contract import LongList, Spilled
+from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_builder import Spilled
 from molecule.component.batches.mapping import evaluate_column, evaluate_keys
 from molecule.component.clients.queue_clients import Comparer
 from molecule.component.config import Config

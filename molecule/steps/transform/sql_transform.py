@@ -12,8 +12,9 @@ from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component import time_limit
-from molecule.component.batches.contract import LongList, Spilled
+from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_builder import Spilled
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step

@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final, Protocol
 
-from molecule.component.batches.contract import SHORT_LIST_MAX, RowKeys
-from molecule.component.contract import CallContext, Reply
+from molecule.component.batches.list_builder import SHORT_LIST_MAX
+from molecule.component.contract import CallContext, Reply, RowKeys
 from molecule.engine.operations import retries
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import (

@@ -8,8 +8,7 @@ from functools import partial
 from itertools import islice
 from typing import Any, Final, TypeVar
 
-from molecule.component.batches.contract import BATCH_ROWS, SHORT_LIST_MAX
-from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.batches.list_builder import BATCH_ROWS, SHORT_LIST_MAX, ListBuilder
 from molecule.component.contract import Reply
 from molecule.engine.protocol.instructions import (
     BatchWrite,

@@ -8,13 +8,8 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
-from molecule.component.batches.contract import (
-    BATCH_BYTES,
-    BATCH_ROWS,
-    SHORT_LIST_MAX,
-    LongList,
-    RowsStep,
-)
+from molecule.component.batches.contract import LongList, RowsStep
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS, SHORT_LIST_MAX
 from molecule.component.contract import StepContext
 from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.definition.process.model import OnError, OutputMode, StepNode

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from molecule.component.batches.contract import RowKeys, refuse_batches
+from molecule.component.batches.contract import refuse_batches
+from molecule.component.contract import RowKeys
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import BatchWrite
 from molecule.model.document import Document, is_batch

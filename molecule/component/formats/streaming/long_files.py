@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.formats.reading import MEMORY_LIMIT, RECORD_BYTES, read
 from molecule.component.formats.records import (
     BadRecord,

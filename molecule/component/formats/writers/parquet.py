@@ -14,7 +14,7 @@ from typing import Final
 import orjson
 
 from molecule.component import sql_columns
-from molecule.component.batches.contract import BATCH_BYTES
+from molecule.component.batches.list_builder import BATCH_BYTES
 from molecule.component.formats.layouts import ParquetLayout
 from molecule.component.formats.writers.streaming_database import (
     OUTPUT_PATH,

@@ -17,8 +17,7 @@ from dataclasses import dataclass
 from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.contract import RowKeys
-from molecule.component.contract import CallContext
+from molecule.component.contract import CallContext, RowKeys
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql

@@ -5,7 +5,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.contract import BATCH_BYTES, BATCH_ROWS
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.connectors.sql.batches import copy_text, postgresql_description
 from molecule.connectors.sql.batches.copy_text import CopiedColumn
 from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink

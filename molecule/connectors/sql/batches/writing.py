@@ -6,7 +6,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.contract import BATCH_ROWS, blame_row, refuse_batches
+from molecule.component.batches.contract import blame_row, refuse_batches
+from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches import (
     effect_ledger,
