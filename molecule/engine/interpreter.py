@@ -44,9 +44,9 @@ from molecule.engine.protocol.events import (
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, StartTimer
-from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
+    Batched,
     Branches,
     Compensation,
     Effects,
@@ -56,11 +56,11 @@ from molecule.engine.state.frames import (
     Paused,
     Repeat,
     Sequence,
+    Streamed,
     Try,
     walk,
 )
 from molecule.engine.state.run_state import ExecutionFacts, Run, StepObserver
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId

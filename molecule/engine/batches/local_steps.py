@@ -16,9 +16,8 @@ from molecule.engine.flow import error_catching, step_contexts, step_outcomes, w
 from molecule.engine.protocol.events import BatchesRan, FailedRow
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ExpandBatches, RunBatches, StepNote
-from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Foreach, Scope, Sequence
+from molecule.engine.state.frames import Batched, Foreach, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
 

@@ -16,9 +16,8 @@ from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, ExpandBatches
-from molecule.engine.state.batch_frame import Batching
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Effects, Sequence
+from molecule.engine.state.frames import Batching, Effects, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Batch, Document, Stored, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass

@@ -5,9 +5,8 @@ from typing import Any
 
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Sequence
+from molecule.engine.state.frames import Batched, Sequence
 
 
 def encode(frame: Batched, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:

@@ -12,9 +12,8 @@ from typing import Any
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.state.batch_frame import Batching
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
-from molecule.engine.state.frames import Effects, Pages, Sequence
+from molecule.engine.state.frames import Batching, Effects, Pages, Sequence
 from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload

@@ -23,10 +23,10 @@ from molecule.engine.state.frames import (
     Repeat,
     Scope,
     Sequence,
+    Streamed,
     Try,
 )
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import DamagedData

@@ -21,10 +21,10 @@ from molecule.engine.flow import stored_quotes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
-from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.document_lists import Block, DocumentList, Parents
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
+    Batched,
     Branches,
     Compensation,
     Effects,
@@ -36,11 +36,11 @@ from molecule.engine.state.frames import (
     Repeat,
     Scope,
     Sequence,
+    Streamed,
     Try,
     walk,
 )
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import delayed_requests, load_progress, lossless_json, quoted_secrets

@@ -12,7 +12,7 @@ from typing import Any
 from molecule.component.formats.resumable_reading import Mark
 from molecule.component.streaming_split import Cursor
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.stream_frame import Streamed
+from molecule.engine.state.frames import Streamed
 from molecule.model.document import Document
 
 

@@ -36,10 +36,10 @@ from molecule.engine.state.frames import (
     Paths,
     Repeat,
     Sequence,
+    Streamed,
     Try,
 )
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
 
 ANSWERED: Final = "the caller has already received a response, so this one is ignored"

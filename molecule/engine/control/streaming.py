@@ -14,9 +14,8 @@ from molecule.engine.protocol.events import PartsRead
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ReadParts, StepNote
 from molecule.engine.state.document_lists import DocumentList, Parents
-from molecule.engine.state.frames import Sequence
+from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 

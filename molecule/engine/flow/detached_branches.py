@@ -25,12 +25,12 @@ from molecule.engine.state.frames import (
     Repeat,
     Scope,
     Sequence,
+    Streamed,
     Try,
     root_of,
     walk,
 )
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
 from molecule.model.errors import BrokenInvariant
 from molecule.model.naming.ids import DocumentId

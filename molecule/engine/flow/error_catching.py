@@ -27,10 +27,10 @@ from molecule.engine.state.frames import (
     Foreach,
     Scope,
     Sequence,
+    Streamed,
     Try,
 )
 from molecule.engine.state.run_state import Run
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
 
 

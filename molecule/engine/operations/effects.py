@@ -44,8 +44,15 @@ from molecule.engine.protocol.events import (
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests
-from molecule.engine.state.batch_frame import Batching
-from molecule.engine.state.frames import NO_KEY, Compensation, Effects, Prepared, Sequence, Stage
+from molecule.engine.state.frames import (
+    NO_KEY,
+    Batching,
+    Compensation,
+    Effects,
+    Prepared,
+    Sequence,
+    Stage,
+)
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass

@@ -6,7 +6,7 @@ A `Sequence` walks a list of steps and holds at most one frame for its current s
 * `Batched`: a pure step is running on a long list.
 * `Effects`: an operation sends requests, one at a time.
 * `Paused`: documents wait for a time or a signal.
-* A block: `Paths`, `Foreach`, `Try`, `Repeat` or `Branches`.
+* A block: `Paths`, `Foreach`, `Streamed`, `Try`, `Repeat` or `Branches`.
 
 Invariant: only the interpreter changes frames, and each frame holds everything that
 `checkpoints/positions.py` needs to resume after the last effect.
@@ -20,13 +20,12 @@ from typing import Final
 
 from molecule.component.child_execution import PART
 from molecule.component.contract import Request
+from molecule.component.streaming_split import START, Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.batch_frame import Batched, Batching
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.document_lists import DocumentList, Parents
 from molecule.engine.state.pending_document import Pending
-from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.runtime.execution_states import WaitReason
@@ -88,6 +87,27 @@ class Local:
     """The failures of documents whose `when` could not be evaluated, by index."""
 
 
+@dataclass(slots=True, eq=False)
+class Batched:
+    """The frame of a pure step whose input contains batches; see `batches/local_steps.py`.
+
+    `next` is the index of the first unfinished input, and the running call has `taken` inputs.
+    """
+
+    sequence: "Sequence"
+    node: StepNode
+    next: int = 0
+    taken: int = 0
+    outputs: DocumentList = field(default_factory=DocumentList)
+    failure: Failure | None = None
+    """The failure of a list step, which is being applied to each of its documents."""
+    failed: Failure | None = None
+    """The first failure, for the timeline."""
+    started_at_ms: int = 0
+    duration_us: int = 0
+    detail: str = ""
+
+
 class Stage(StrEnum):
     """The processing stage of an operation's current document."""
 
@@ -117,6 +137,26 @@ class Pages:
     count: int = 0
     items: DocumentList = field(default_factory=DocumentList)
     """The values so far, held as documents so that a checkpoint stores only the new blocks."""
+
+
+@dataclass(slots=True)
+class Batching:
+    """The state of an operation that writes several documents at once; see `batches/writes.py`."""
+
+    size: int = 1_024
+    """The number of documents for the next request."""
+    span: int = 0
+    """The number of inputs in the current request, or 0 if it has a single document."""
+    suspects: int = 0
+    """The number of following documents among which one is known to fail."""
+    prefix: int = 0
+    """The number of suspects before the one that the operation has named."""
+    since_failure: int = 0
+    needs: int | None = None
+    is_refused: bool = False
+    """Whether the operation has asked for single documents."""
+    removed: int = 0
+    """The number of finished documents that are no longer in the step's input."""
 
 
 @dataclass(slots=True, eq=False)
@@ -255,6 +295,34 @@ class Foreach:
     def items(self) -> int:
         """The total number of items."""
         return -(-len(self.inputs) // self.size)
+
+
+@dataclass(slots=True, eq=False)
+class Streamed:
+    """The frame of a step that splits stored documents while the following `foreach` runs.
+
+    `next` counts the finished inputs, and `emitted` the documents passed to the `foreach`. `inner`
+    holds the records from `batch_start` to `cursor`. `batch_start` is None if `inner` holds
+    something other than exactly those records. See `control/streaming.py`.
+    """
+
+    sequence: "Sequence"
+    node: StepNode
+    inputs: DocumentList
+    scope: int
+    next: int = 0
+    cursor: Cursor = START
+    batch_start: Cursor | None = None
+    is_last: bool = False
+    emitted: int = 0
+    outputs: DocumentList = field(default_factory=DocumentList)
+    inner: Sequence | None = None
+    parents: Parents = field(default_factory=Parents)
+    failing: Failure | None = None
+    detached: set[DocumentId] = field(default_factory=set)
+    lost: set[DocumentId] = field(default_factory=set)
+    is_copy: bool = False
+    started_at_ms: int = 0
 
 
 @dataclass(slots=True, eq=False)

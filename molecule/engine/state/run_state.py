@@ -27,11 +27,11 @@ from molecule.engine.protocol.instructions import (
     StepNote,
     StepOutput,
 )
-from molecule.engine.state.batch_frame import Batched
 from molecule.engine.state.child_execution_steps import child_steps
 from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
 from molecule.engine.state.failure_share import FailureShare
 from molecule.engine.state.frames import (
+    Batched,
     Compensation,
     Effects,
     Foreach,
@@ -39,13 +39,13 @@ from molecule.engine.state.frames import (
     Paused,
     Scope,
     Sequence,
+    Streamed,
     children,
     enclosing_compensation,
     enclosing_parents,
     enclosing_repeats,
     walk,
 )
-from molecule.engine.state.stream_frame import Streamed
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, count_documents
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
