@@ -12,7 +12,8 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.design.samples import Budget
 from molecule.design.task_input import TaskInput
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.backend import ExpressionError
+from molecule.expression.engine import Engine
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.expression.template import compile_text

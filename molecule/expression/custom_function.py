@@ -12,7 +12,7 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
-from molecule.expression.engine import ExpressionError
+from molecule.expression.backend import ExpressionError
 
 _PREVIEW_LENGTH: Final = 60
 

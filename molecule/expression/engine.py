@@ -1,131 +1,291 @@
-"""The interface to JSONata engines: JSON text in, JSON text out, within fixed limits.
+"""The expression engine: JSONata plus Molecule's functions and user-defined functions.
 
-An engine compiles and runs expressions. It knows nothing about documents, steps or error classes.
+The JSONata functions that an expression calls are prepended to its source, so they run under the
+same limits. An expression that calls none is compiled unchanged.
 
-Invariant: a `Program` finishes within its limits on any input, and the same input, instant and seed
-produce the same text.
+Invariant: every error that is visible in the source alone (an unknown variable, a wrong argument
+count, a literal that loses digits) is rejected at compile time.
 """
 
+import difflib
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from dataclasses import dataclass, field
+from typing import Any, Final
 
-from molecule.config import Limits
+import orjson
 
-if TYPE_CHECKING:
-    from molecule.expression.compiled.program import CompiledProgram
-    from molecule.expression.custom_function import Function
+from molecule.expression import precision_checks, tokenizer
+from molecule.expression.backend import Compiler, ExpressionError, Program
+from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
+from molecule.expression.custom_function import Function, describe_arity
+from molecule.expression.names import BOUND
+
+_BY_ARGUMENTS: Final = {
+    0: "millis random",
+    1: """
+        abs average base64decode base64encode boolean ceil clone count decodeUrl decodeUrlComponent
+        distinct encodeUrl encodeUrlComponent error exists floor keys length lowercase max merge min
+        not number reverse shuffle spread sqrt sum trim type uppercase
+    """,
+    2: """
+        append assert contains each filter formatBase formatInteger join lookup map now parseInteger
+        power round sift single sort string substringAfter substringBefore toMillis
+    """,
+    3: "formatNumber fromMillis match pad reduce split substring",
+    4: "replace",
+}
+ARGUMENTS_MAX: Final[Mapping[str, int]] = {
+    name: most for most, names in _BY_ARGUMENTS.items() for name in names.split()
+}
+"""The maximum number of arguments of each standard JSONata function."""
 
 
-@dataclass(frozen=True, slots=True)
-class EvaluationLimits:
-    """The resource limits for one evaluation, taken from `config.Limits`."""
+@dataclass(slots=True)
+class Engine:
+    """Compiles user-written expressions and tracks the functions and variables they use.
 
-    time_ms: int
-    depth: int
-    steps: int
-    items: int
-    result_bytes: int
-    source_length: int
+    `called` and `read` accumulate over all compiled expressions, so that packaging can tell which
+    functions and variables a version needs.
+    """
 
-    @classmethod
-    def from_limits(cls, limits: Limits) -> "EvaluationLimits":
-        """Return the expression limits from the node's limits."""
-        return cls(
-            limits.expression_ms_max,
-            limits.expression_depth_max,
-            limits.expression_steps_max,
-            limits.expression_items_max,
-            limits.expression_result_bytes_max,
-            limits.expression_length_max,
+    compiler: Compiler
+    functions: Mapping[str, Function]
+    python: PythonCompiler | None = None
+    called: set[str] = field(default_factory=set)
+    read: set[str] = field(default_factory=set)
+
+    def is_defined(self, name: str) -> bool:
+        """Return True if `$name` is already a function or a built-in variable."""
+        return name == "eval" or any(
+            name in names for names in (self.functions, ARGUMENTS_MAX, BOUND)
+        )
+
+    def with_functions(self, functions: Iterable[Function]) -> "Engine":
+        """Return a new engine with these additional functions and no recorded usage."""
+        added = {function.name: function for function in functions}
+        # Compiled code has the built-in functions fixed, so it cannot follow an override.
+        python = None if any(map(self.is_defined, added)) else self.python
+        return Engine(self.compiler, {**self.functions, **added}, python)
+
+    def to_python(self, program: Program) -> CompiledProgram | None:
+        """Return the lazily compiled form of a program, or None if this engine only interprets."""
+        return None if self.python is None else CompiledProgram(program, self.python)
+
+    def compile(self, source: str) -> Program:
+        """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
+        plain = self.compiler.compile(source, {})
+        source_tokens = list(tokenizer.tokenize(source))
+        # Engines report a function that is called before its definition as a free variable.
+        own = {name[1:] for name in tokenizer.bound_functions(source_tokens)}
+        forward = own.intersection(plain.names) - self.functions.keys() - set(BOUND)
+        if literals := list(tokenizer.large_integer_values(source_tokens)):
+            # The engine would round these literals, but carries those that `$parse` returns.
+            for start, end, digits in reversed(literals):
+                source = f'{source[:start]}$parse("{digits}"){source[end:]}'
+            return self.compile(source)
+        self._check(source_tokens, tuple(name for name in plain.names if name not in forward))
+        used = self._resolve_functions((*plain.names, *_standard_functions_used(source_tokens)))
+        self.called.update(used)
+        linked = _link(self.compiler, source, used) if used or forward else plain
+        self.read.update(linked.names)
+        token_lists = [
+            source_tokens,
+            *(tokenizer.tokenize(function.source) for function in used.values()),
+        ]
+        if not any(precision_checks.may_lose_digits(text) for text in token_lists):
+            return linked
+        return _PrecisionCheckedProgram(linked, self.compiler, used)
+
+    def _resolve_functions(self, names: Iterable[str]) -> dict[str, Function]:
+        """Return the named functions and all functions that they call, transitively."""
+        resolved: dict[str, Function] = {}
+        rest = [name for name in names if name in self.functions]
+        while rest:
+            name = rest.pop()
+            if name in resolved:
+                continue
+            function = resolved[name] = self.functions[name]
+            if function.source:
+                inner = self.compiler.compile(function.source, {}).names
+                overridden = _standard_functions_used(tokenizer.tokenize(function.source))
+                rest.extend(called for called in (*inner, *overridden) if called in self.functions)
+        return dict(sorted(resolved.items()))
+
+    def _check(self, source_tokens: list[tokenizer.Token], names: tuple[str, ...]) -> None:
+        inexact = tokenizer.first_inexact_integer(source_tokens)
+        if inexact is not None:
+            message = (
+                f"the integer {inexact.text[:60]} is beyond 2^53 and would lose digits; to "
+                "calculate with it, pass it to $add, $sub, $mul or $div"
+            )
+            raise ExpressionError(message, code="digits", position=inexact.position, limit=False)
+        for name in names:
+            if name not in BOUND and (name not in self.functions or name.startswith("_")):
+                raise self._unknown_name_error(name, source_tokens)
+        local_names = tokenizer.bound_variables(source_tokens)
+        for call in tokenizer.find_calls(source_tokens):
+            if f"${call.name}" not in local_names:
+                self._check_call(call)
+
+    def _check_call(self, call: tokenizer.Call) -> None:
+        function = self.functions.get(call.name)
+        least, most = (
+            (function.arguments_min, function.arguments_max)
+            if function
+            else (0, ARGUMENTS_MAX.get(call.name))
+        )
+        if most is None:
+            return
+        message = ""
+        if call.is_partial and function is not None and call.name not in ARGUMENTS_MAX:
+            message = (
+                f"${call.name} does not support partial application with ?; wrap the call in "
+                "function($value) {...}"
+            )
+        elif not least <= call.arguments <= most:
+            arity = (
+                describe_arity(least, most) if function else f"{describe_arity(0, most)} at most"
+            )
+            message = f"${call.name} {arity}, but got {call.arguments}"
+        if message:
+            raise ExpressionError(message, code="arguments", position=call.position, limit=False)
+
+    def _unknown_name_error(
+        self, name: str, source_tokens: list[tokenizer.Token]
+    ) -> ExpressionError:
+        candidates = [
+            *BOUND,
+            *ARGUMENTS_MAX,
+            *(candidate for candidate in self.functions if candidate[0] != "_"),
+        ]
+        near = difflib.get_close_matches(name, candidates, n=1)
+        available = f"available variables: {', '.join(f'${candidate}' for candidate in BOUND)}"
+        return ExpressionError(
+            f"unknown variable or function ${name}",
+            code="unknown_name",
+            position=next(
+                (token.position for token in source_tokens if token.text == f"${name}"), 0
+            ),
+            limit=False,
+            hint=f"did you mean ${near[0]}?" if near else available,
         )
 
 
-CpuClock = Callable[[], float]
-"""A function that returns the CPU time of the calling thread, in seconds."""
+def _standard_functions_used(source_tokens: Iterable[tokenizer.Token]) -> Iterable[str]:
+    """Return the names of the standard JSONata functions that an expression uses.
 
-_TIMEOUT_CODES: Final = frozenset({"D1012", "U1006"})
-"""The JSONata error codes for exceeding the time limit and the step limit."""
-
-
-class ExpressionError(Exception):
-    """An error in compiling or evaluating an expression. `position` is a 0-based offset."""
-
-    def __init__(
-        self, message: str, *, code: str, position: int | None, limit: bool, hint: str = ""
-    ) -> None:
-        super().__init__(message)
-        self.message, self.code, self.position, self.limit = message, code, position, limit
-        self.hint = hint
-        self.took_too_long = code in _TIMEOUT_CODES
+    Molecule overrides some standard functions, and those overrides must be linked in.
+    """
+    names = (
+        token.text[1:] for token in source_tokens if token.kind == "name" and token.text[0] == "$"
+    )
+    return [name for name in names if name in ARGUMENTS_MAX]
 
 
-class Program(Protocol):
-    """A compiled expression. It is safe to use from several threads."""
+def _link(
+    compiler: Compiler, source: str, used: Mapping[str, Function], prelude: str = ""
+) -> "_LinkedProgram":
+    """Compile `source` with the definitions of the functions it calls prepended."""
+    text, offsets = f"({prelude}", []
+    for function in used.values():
+        if function.source:
+            text += f"${function.name} := "
+            offsets.append((len(text), function))
+            text += f"{function.source}\n;"
+    source_offset = len(text) + 1
+    calls: dict[str, Callable[..., Any]] = {
+        function.name: function.invoke
+        for function in (precision_checks.DIGITS_CHECK, *used.values())
+        if function.call is not None
+    }
+    program = compiler.compile(f"{text}\n{source}\n)", calls)
+    # A function called before its definition is reported as a free variable, so filter those out.
+    names = tuple(name for name in program.names if name in BOUND)
+    return _LinkedProgram(program, source, names, source_offset, tuple(offsets))
 
-    @property
-    def source(self) -> str:
-        """The source text of the expression."""
-        ...
 
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The variables (`$name`) that the expression reads, whether or not they are defined."""
-        ...
+@dataclass(frozen=True, slots=True)
+class _LinkedProgram:
+    """A program with prepended functions. Error positions are mapped back to the user's source."""
+
+    program: Program
+    source: str
+    names: tuple[str, ...]
+    source_offset: int
+    function_offsets: tuple[tuple[int, Function], ...]
 
     @property
     def fields(self) -> Mapping[str, frozenset[str]]:
-        """The fields that the expression reads from each variable, by variable name.
-
-        For `$parent.number`, this maps `parent` to `{"number"}`. A variable that is not listed may
-        be needed in full.
-        """
-        ...
+        return self.program.fields
 
     def run(
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
     ) -> str | None:
-        """Return the result as JSON text, or None if there is none. Raises `ExpressionError`."""
-        ...
+        try:
+            return self.program.run(document, names, now_ms=now_ms, seed=seed)
+        except ExpressionError as error:
+            raise self._map_position(error) from None
+
+    def _map_position(self, error: ExpressionError) -> ExpressionError:
+        # Restore the name of `$number`, which the precision check aliases as `$_number`.
+        position, message = error.position, error.message.replace('"_number"', '"number"')
+        if position is not None and position < self.source_offset:
+            inside = [
+                (start, function) for start, function in self.function_offsets if start <= position
+            ]
+            if inside:
+                start, function = inside[-1]
+                line = function.source.count("\n", 0, position - start) + 1
+                message += f" in ${function.name}" + (
+                    f" ({function.file}:{line})" if function.file else ""
+                )
+            position = None
+        elif position is not None:
+            position = min(position - self.source_offset, len(self.source))
+        return ExpressionError(
+            message, code=error.code, position=position, limit=error.limit, hint=error.hint
+        )
 
 
-class Compiler(Protocol):
-    """An adapter for a JSONata library."""
+class _PrecisionCheckedProgram:
+    """A compiled numeric expression that raises an error instead of losing digits.
 
-    def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
-        """Compile an expression that may call `functions` by name.
+    It checks both the strings that `$number` parses and the result.
+    """
 
-        Raises `ExpressionError` with the position for invalid syntax, `$eval` or an overlong
-        source.
-        """
-        ...
+    def __init__(self, plain: Program, compiler: Compiler, used: Mapping[str, Function]) -> None:
+        self.source, self.names = plain.source, plain.names
+        self.fields = plain.fields
+        self._plain = plain
+        self._exact: Program | None = None
+        if any("$number" in text for text in (plain.source, *_sources(used))):
+            self._exact = _link(
+                compiler, plain.source, used, precision_checks.CHECKED_NUMBER_PRELUDE
+            )
+            self.fields = _merge_fields(plain.fields, self._exact.fields)
+            if precision_checks.has_long_number(plain.source):
+                self._plain = self._exact
+
+    def run(
+        self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
+    ) -> str | None:
+        program = self._plain
+        if self._exact is not None and (
+            (document is not None and precision_checks.has_long_number(document))
+            or (names and precision_checks.has_long_number(orjson.dumps(names).decode()))
+        ):
+            program = self._exact
+        result = program.run(document, names, now_ms=now_ms, seed=seed)
+        if result is not None and precision_checks.has_long_number(result):
+            precision_checks.check_result(result)
+        return result
 
 
-class Engine(Protocol):
-    """Compiles user-written expressions and tracks the functions and variables they use."""
+def _merge_fields(
+    left: Mapping[str, frozenset[str]], right: Mapping[str, frozenset[str]]
+) -> Mapping[str, frozenset[str]]:
+    return {name: left[name] | right[name] for name in left.keys() & right.keys()}
 
-    @property
-    def called(self) -> set[str]:
-        """The non-standard functions that the expressions compiled so far call."""
-        ...
 
-    @property
-    def read(self) -> set[str]:
-        """The variables (`$name`) that the expressions compiled so far read."""
-        ...
-
-    def compile(self, source: str) -> Program:
-        """Compile `source`. Raises `ExpressionError` for invalid syntax or an unknown variable."""
-        ...
-
-    def to_python(self, program: Program) -> "CompiledProgram | None":
-        """Return the lazily compiled form of a program, or None if this engine only interprets."""
-        ...
-
-    def is_defined(self, name: str) -> bool:
-        """Return True if `$name` is already a function or a built-in variable."""
-        ...
-
-    def with_functions(self, functions: "Iterable[Function]") -> "Engine":
-        """Return a new engine with these additional functions and no recorded usage."""
-        ...
+def _sources(used: Mapping[str, Function]) -> Iterable[str]:
+    return (function.source for function in used.values())

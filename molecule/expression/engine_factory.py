@@ -2,9 +2,9 @@
 
 from molecule.config import Limits
 from molecule.expression import decimal_functions, list_functions, time_functions, value_functions
+from molecule.expression.backend import Compiler, CpuClock, EvaluationLimits
 from molecule.expression.compiled.program import PythonCompiler
-from molecule.expression.engine import Compiler, CpuClock, Engine, EvaluationLimits
-from molecule.expression.library import Library
+from molecule.expression.engine import Engine
 from molecule.model.errors import InvalidConfig
 
 
@@ -27,7 +27,7 @@ def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None
     python = (
         PythonCompiler(by_name, bounds, limits.expression_digits_max) if name == "jlens" else None
     )
-    return Library(_compiler(name, bounds, worked_s), by_name, python)
+    return Engine(_compiler(name, bounds, worked_s), by_name, python)
 
 
 def _compiler(name: str, bounds: EvaluationLimits, worked_s: CpuClock | None) -> Compiler:

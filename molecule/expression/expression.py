@@ -13,10 +13,11 @@ from typing import Any, Final, NoReturn
 import orjson
 
 from molecule.expression import long_numbers
+from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
-from molecule.expression.engine import Engine, ExpressionError, Program
+from molecule.expression.engine import Engine
 from molecule.expression.json_text import to_text
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API

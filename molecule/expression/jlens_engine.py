@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import jlens
 
-from molecule.expression.engine import CpuClock, EvaluationLimits, ExpressionError, Program
+from molecule.expression.backend import CpuClock, EvaluationLimits, ExpressionError, Program
 
 _TIMEOUT_CODE: Final = "D1012"
 _LIMIT_CODES: Final = frozenset({"D1011", _TIMEOUT_CODE, "U1001", "U1006"})

@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from molecule.expression import long_numbers
-from molecule.expression.engine import ExpressionError
+from molecule.expression.backend import ExpressionError
 from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.exact_number import ExactNumber

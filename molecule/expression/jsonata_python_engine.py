@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from jsonata import functions, jexception, jsonata, utils
 
-from molecule.expression.engine import EvaluationLimits, ExpressionError, Program
+from molecule.expression.backend import EvaluationLimits, ExpressionError, Program
 from molecule.expression.names import BOUND
 
 _LIMIT_CODES: Final = frozenset({"D1011", "D1012", "D2014"})

@@ -18,7 +18,7 @@ from contextvars import ContextVar
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.expression.engine import ExpressionError
+from molecule.expression.backend import ExpressionError
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.errors import StepError
 

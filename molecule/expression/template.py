@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.backend import ExpressionError
+from molecule.expression.engine import Engine
 from molecule.expression.expression import (
     NOTHING,
     Expression,

@@ -12,8 +12,8 @@ from typing import Any, Final
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from molecule.expression import date_pictures
+from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function, function_error, reject_argument
-from molecule.expression.engine import ExpressionError
 
 _ISO_TIME: Final = re.compile(
     r"(\d{4}-\d\d-\d\d)"

@@ -10,8 +10,9 @@ from typing import Final
 
 from molecule.definition.syntax.findings import Findings
 from molecule.expression import tokenizer
+from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.engine import Engine
 from molecule.model.errors import Finding
 
 _NAME: Final = re.compile(r"[A-Za-z][A-Za-z0-9_]*")

@@ -17,7 +17,8 @@ from molecule.config import Limits
 from molecule.definition.syntax import changed_numbers, durations, literal_types
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.backend import ExpressionError
+from molecule.expression.engine import Engine
 from molecule.expression.expression import Expression, compile_one, nested, together
 from molecule.expression.template import Template, compile_template
 from molecule.model.errors import InvalidConfig

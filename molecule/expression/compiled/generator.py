@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, Final
 
+from molecule.expression.backend import ExpressionError
 from molecule.expression.compiled import operators
 from molecule.expression.compiled.decimals import Decimals
 from molecule.expression.compiled.functions import Signature
@@ -31,7 +32,6 @@ from molecule.expression.compiled.values import (
     number,
     step,
 )
-from molecule.expression.engine import ExpressionError
 from molecule.expression.nothing import NOTHING, Nothing
 
 DECLINING_ERRORS: Final = (Unsupported, ArithmeticError, ExpressionError)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
+from molecule.expression.backend import EvaluationLimits, Program
 from molecule.expression.columns import Columns
 from molecule.expression.compiled import functions, syntax
 from molecule.expression.compiled.decimals import Decimals
@@ -24,7 +25,6 @@ from molecule.expression.compiled.values import (
     step_column,
 )
 from molecule.expression.custom_function import Function
-from molecule.expression.engine import EvaluationLimits, Program
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
 from molecule.model.errors import StepError

@@ -10,7 +10,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
-from molecule.expression.engine import ExpressionError
+from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import Expression, compile_one
 from molecule.model.document import Document

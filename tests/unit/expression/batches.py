@@ -6,7 +6,6 @@ from typing import Any
 from molecule.expression.columns import Evaluated
 from molecule.expression.engine import Engine
 from molecule.expression.expression import NOTHING, Expression
-from molecule.expression.library import Library
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
 
@@ -32,7 +31,6 @@ class Batch:
 
 
 def interpreting(engine: Engine) -> Engine:
-    assert isinstance(engine, Library)
     return replace(engine, python=None)
 
 

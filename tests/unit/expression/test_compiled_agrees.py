@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.config import Limits
+from molecule.expression.backend import ExpressionError
 from molecule.expression.compiled.values import DECLINED
-from molecule.expression.engine import ExpressionError
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import Expression, compile_one, nested
 from molecule.expression.names import NOT_KEPT, NULL, Names

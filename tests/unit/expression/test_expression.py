@@ -11,7 +11,8 @@ import pytest
 
 from molecule.config import Limits
 from molecule.definition.resources.build_results import Environment
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.backend import ExpressionError
+from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import (
     NOTHING,

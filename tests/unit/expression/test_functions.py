@@ -11,11 +11,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
+from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
-from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.engine import ARGUMENTS_MAX, Engine
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import NOTHING, compile_one
-from molecule.expression.library import ARGUMENTS_MAX
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass

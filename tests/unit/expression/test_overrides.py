@@ -8,7 +8,7 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.expression.engine import ExpressionError
+from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
 from molecule.triggers.internal.schedule_times import Cron
 
