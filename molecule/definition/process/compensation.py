@@ -1,4 +1,4 @@
-"""Parse and check `undo`, the steps that compensate for a step's effect.
+"""Check `undo`, the steps that compensate for a step's effect.
 
 Compensation runs when the result is no longer needed, so only simple steps are allowed: no nested
 paths, waits or exits.
@@ -8,37 +8,12 @@ without a worker therefore cannot use `undo`.
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from molecule.component.registry import Component
 from molecule.component.spec import Spec
 from molecule.definition.process.model import Options, StepNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.model.effect import Effect
-
-if TYPE_CHECKING:
-    from molecule.definition.process.step_parser import StepParser
-    from molecule.definition.process.step_scope import StepScope
-
-
-def read_undo(
-    steps: "StepParser", node: YamlNode, where: str, *, inside: "StepScope", effect: Effect
-) -> tuple[StepNode, ...]:
-    """Return the steps of `undo`; empty if there are none or `undo` is not allowed here."""
-    field_node = node.items.get("undo")
-    if field_node is None:
-        return ()
-    if effect is not Effect.ONCE:
-        what = (
-            "undo requires effect once, so that it is known whether there is anything to "
-            f"undo; this step has effect {effect}"
-        )
-        steps.reader.report(
-            field_node, f"{where}.undo", what, "set `effect: once` and add `verify`"
-        )
-        return ()
-    return steps.steps(field_node, f"{where}.undo", inside)
 
 
 def check_step(reader: ValueReader, node: YamlNode, where: str, component: Component) -> None:

@@ -9,16 +9,14 @@ Invariant: path names are unique within a step.
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.spec import Spec, former_names
 from molecule.definition.process.model import StepNode
+from molecule.definition.process.step_scope import ParseSteps, StepScope
 from molecule.definition.syntax.safe_yaml import YamlNode
-
-if TYPE_CHECKING:
-    from molecule.definition.process.step_parser import StepParser
-    from molecule.definition.process.step_scope import StepScope
+from molecule.definition.syntax.value_reader import ValueReader
 
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 
@@ -27,7 +25,8 @@ _NAME: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 class NamedPathParser:
     """Parses the named paths of one step."""
 
-    steps: "StepParser"
+    reader: ValueReader
+    parse_steps: ParseSteps
     node: YamlNode
     spec: Spec
     where: str
@@ -42,7 +41,7 @@ class NamedPathParser:
         field = self.spec.named_paths
         if field is None:
             return {}
-        reader, where = self.steps.reader, f"{self.where}.{field}"
+        reader, where = self.reader, f"{self.where}.{field}"
         field_node = self.node.items.get(field)
         if field_node is None:
             reader.report(
@@ -92,9 +91,9 @@ class NamedPathParser:
         scope: "StepScope",
         paths: dict[str, tuple[StepNode, ...]],
     ) -> Config | None:
-        reader, fields = self.steps.reader, self.spec.path_fields
+        reader, fields = self.reader, self.spec.path_fields
         if not fields:
-            paths[name] = self.steps.steps(node, where, scope)
+            paths[name] = self.parse_steps(node, where, scope)
             return Config({})
         if not reader.is_map(node, where):
             return None
@@ -102,5 +101,5 @@ class NamedPathParser:
         if "steps" not in node.items:
             reader.report(node, where, "steps is missing", "add `steps:` with at least one step")
             return None
-        paths[name] = self.steps.steps(node.items["steps"], f"{where}.steps", scope)
+        paths[name] = self.parse_steps(node.items["steps"], f"{where}.steps", scope)
         return reader.config(node, fields, where)

@@ -26,7 +26,7 @@ from molecule.definition.process.model import (
 )
 from molecule.definition.process.named_paths import NamedPathParser
 from molecule.definition.process.step_scope import StepScope
-from molecule.definition.process.subprocess_calls import CallParser, ProcessIndex
+from molecule.definition.process.subprocess_calls import ProcessIndex, check_callable, parse_called
 from molecule.definition.syntax import type_suggestions, unsupported_features
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -79,10 +79,6 @@ class StepParser:
             self._step(item, f"{where}[{at}]", scope) for at, item in enumerate(node.elements)
         ]
         return tuple(step for step in parsed if step is not None)
-
-    def for_called_process(self, file: str, findings: Findings) -> "StepParser":
-        """Return a parser for a called process, with its own step IDs and findings."""
-        return replace(self, reader=replace(self.reader, findings=findings), file=file, ids={})
 
     def connection(
         self, node: YamlNode, component: Component, where: str, may_name: str = ""
@@ -172,8 +168,10 @@ class StepParser:
         self._check_fields(node, spec, where, scope)
         nested_scope = self._nested_scope(node, spec, where, replace(scope, path=path))
         paths = self._paths(node, spec, where, nested_scope)
-        named = NamedPathParser(self, node, spec, where).read(nested_scope, paths)
-        called = CallParser(self, node, spec, where).read(nested_scope)
+        named = NamedPathParser(self.reader, self.steps, node, spec, where).read(
+            nested_scope, paths
+        )
+        called = self._called_paths(node, spec, where, nested_scope)
         catches = self._catches(node, spec, where, nested_scope, fields)
         paths |= (called or {}) | _catch_paths(catches)
         config = self.reader.config(
@@ -220,9 +218,7 @@ class StepParser:
             output=_output(fields, instance, is_operation=is_operation, inside=scope),
             when_empty=fields.when_empty(reads=_replaces_document(instance)),
             guard=scope.guard if spec.connection else NO_GATE,
-            undo=compensation.read_undo(
-                self, node, where, inside=StepScope(path, undo=True), effect=effect
-            ),
+            undo=self._undo(node, where, StepScope(path, undo=True), effect),
         )
 
     def _nested_scope(self, node: YamlNode, spec: Spec, where: str, here: StepScope) -> StepScope:
@@ -382,6 +378,31 @@ class StepParser:
                 self.reader.report(node, where, f"{name} is missing", "add it with a list of steps")
         return paths
 
+    def _called_paths(
+        self, node: YamlNode, spec: Spec, where: str, scope: StepScope
+    ) -> dict[str, tuple[StepNode, ...]] | None:
+        """Parse the process that a step calls. Return its steps by path name, or None on error."""
+        if spec.calls is None:
+            return {}
+        field_node = node.items.get(spec.calls)
+        if field_node is None or not isinstance(field_node.value, str):
+            return None  # Reported together with the step's other fields.
+        name, here = field_node.value, f"{where}.{spec.calls}"
+        if problem := check_callable(name, self.processes, self.reader.limits, self.total[0]):
+            self.reader.report(field_node, here, *problem)
+            return None
+        file, root = self.processes.by_name()[name]
+        # A called process has its own step IDs and findings.
+        findings = Findings(file, limit=1)
+        inner = replace(self, reader=replace(self.reader, findings=findings), file=file, ids={})
+        paths = parse_called(root, inner.reader, inner.steps, scope.for_called_process())
+        if findings.errors:
+            message = f"the called process {name} has errors"
+            self.reader.report(field_node, here, message, f"first error: {findings.errors[0]}")
+            return None
+        self.used_processes.add(file)
+        return paths
+
     def _catches(
         self,
         node: YamlNode,
@@ -446,6 +467,21 @@ class StepParser:
         if done_if is None:
             return None
         return Verify(steps, done_if, not_done_if, after_ms or 0)
+
+    def _undo(
+        self, node: YamlNode, where: str, scope: StepScope, effect: Effect
+    ) -> tuple[StepNode, ...]:
+        field_node, here = node.items.get("undo"), f"{where}.undo"
+        if field_node is None:
+            return ()
+        if effect is not Effect.ONCE:
+            what = (
+                "undo requires effect once, so that it is known whether there is anything to "
+                f"undo; this step has effect {effect}"
+            )
+            self.reader.report(field_node, here, what, "set `effect: once` and add `verify`")
+            return ()
+        return self.steps(field_node, here, scope)
 
     def _expression(self, node: YamlNode, where: str, name: str) -> Any:
         field_node = node.items.get(name)

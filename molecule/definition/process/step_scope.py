@@ -1,7 +1,10 @@
 """The enclosing context of a list of steps, which determines what they may do."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
+from molecule.definition.process.model import StepNode
+from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 
 
@@ -20,3 +23,7 @@ class StepScope:
     def for_called_process(self) -> "StepScope":
         """Return the scope for a called process, which inherits only `verify` and the guard."""
         return StepScope(self.path, verify=self.verify, guard=self.guard)
+
+
+ParseSteps = Callable[[YamlNode, str, StepScope], tuple[StepNode, ...]]
+"""Parses a nested list of steps, given its node, its location for findings and its scope."""

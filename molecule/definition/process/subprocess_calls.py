@@ -9,17 +9,14 @@ limited.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from molecule.component.spec import Spec
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
+from molecule.definition.process.step_scope import ParseSteps, StepScope
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, load
-
-if TYPE_CHECKING:
-    from molecule.definition.process.step_parser import StepParser
-    from molecule.definition.process.step_scope import StepScope
+from molecule.definition.syntax.value_reader import ValueReader
 
 CALLED_TRIGGER: Final = "called"
 PROCESS: Final = "process"
@@ -83,103 +80,70 @@ class ProcessIndex:
         return sorted(set(_called_names(entry[1]))) if entry else []
 
 
-@dataclass(frozen=True, slots=True)
-class CallParser:
-    """Parses the steps of the process that one step calls."""
+def check_callable(
+    name: str, processes: ProcessIndex, limits: Limits, step_count: int
+) -> tuple[str, str] | None:
+    """Return a message and a hint if the process cannot be called after `step_count` steps."""
+    if name not in processes.by_name():
+        hint = did_you_mean(name, processes.by_name()) or f"create processes/{name}.yaml"
+        return f"unknown process {name}", hint
+    cycle = processes.find_cycle(name)
+    if cycle:
+        return (
+            f"recursive calls are not allowed: {' calls '.join(cycle)}",
+            "remove one of the calls; use foreach or repeat to loop",
+        )
+    if processes.depth(name) > limits.call_depth_max:
+        return (
+            f"calls are nested deeper than the limit of {limits.call_depth_max} (call_depth_max)"
+        ), ""
+    trigger = processes.by_name()[name][1].items.get("trigger")
+    type_ = trigger.items.get("type") if trigger is not None else None
+    if type_ is None or type_.text != CALLED_TRIGGER:
+        return (
+            (f"the process {name} cannot be called, because its trigger is not `{CALLED_TRIGGER}`"),
+            f"set `trigger: {{type: {CALLED_TRIGGER}}}` in that process",
+        )
+    if step_count > limits.steps_per_process_max:
+        message = (
+            "the process and those it calls have more than the limit of "
+            f"{limits.steps_per_process_max} steps"
+        )
+        return f"{message} (steps_per_process_max)", ""
+    return None
 
-    steps: "StepParser"
-    node: YamlNode
-    spec: Spec
-    where: str
 
-    def read(self, scope: "StepScope") -> dict[str, tuple[StepNode, ...]] | None:
-        """Parse the called process and return its steps by path name, or None on error.
+def parse_called(
+    root: YamlNode, reader: ValueReader, parse_steps: ParseSteps, scope: StepScope
+) -> dict[str, tuple[StepNode, ...]]:
+    """Return the steps of a called process by path name.
 
-        The path `process` holds its steps. If its result has a schema, the path `returns` validates
-        it.
-        """
-        if self.spec.calls is None:
-            return {}
-        field_node = self.node.items.get(self.spec.calls)
-        if field_node is None or not isinstance(field_node.value, str):
-            return None  # Reported together with the step's other fields.
-        name, where, reader = field_node.value, f"{self.where}.{self.spec.calls}", self.steps.reader
-        problem = self._check_callable(name)
-        if problem is not None:
-            reader.report(field_node, where, *problem)
-            return None
-        file, root = self.steps.processes.by_name()[name]
-        findings = Findings(file, limit=1)
-        inner = self.steps.for_called_process(file, findings)
-        paths = self._paths(inner, root, scope)
-        if findings.errors:
-            message = f"the called process {name} has errors"
-            reader.report(field_node, where, message, f"first error: {findings.errors[0]}")
-            return None
-        self.steps.used_processes.add(file)
-        return paths
+    The path `process` holds its steps. If its result has a schema, the path `returns` validates it.
+    """
+    steps_node = root.items.get("steps")
+    if steps_node is None:
+        reader.report(root, "", "steps is missing", "add `steps:` with at least one step")
+        return {}
+    steps = parse_steps(steps_node, "steps", scope)
+    paths = {PROCESS: (*_validation_step(root, "input", parse_steps, scope), *steps)}
+    returns = _validation_step(root, RETURNS, parse_steps, scope)
+    return {**paths, RETURNS: returns} if returns else paths
 
-    def _check_callable(self, name: str) -> tuple[str, str] | None:
-        processes, limits = self.steps.processes, self.steps.reader.limits
-        if name not in processes.by_name():
-            hint = did_you_mean(name, processes.by_name()) or f"create processes/{name}.yaml"
-            return f"unknown process {name}", hint
-        cycle = processes.find_cycle(name)
-        if cycle:
-            return (
-                f"recursive calls are not allowed: {' calls '.join(cycle)}",
-                "remove one of the calls; use foreach or repeat to loop",
-            )
-        if processes.depth(name) > limits.call_depth_max:
-            return (
-                f"calls are nested deeper than the limit of {limits.call_depth_max} "
-                "(call_depth_max)"
-            ), ""
-        trigger = processes.by_name()[name][1].items.get("trigger")
-        type_ = trigger.items.get("type") if trigger is not None else None
-        if type_ is None or type_.text != CALLED_TRIGGER:
-            return (
-                (
-                    f"the process {name} cannot be called, because its trigger is not "
-                    f"`{CALLED_TRIGGER}`"
-                ),
-                f"set `trigger: {{type: {CALLED_TRIGGER}}}` in that process",
-            )
-        if self.steps.total[0] > limits.steps_per_process_max:
-            message = (
-                "the process and those it calls have more than the limit of "
-                f"{limits.steps_per_process_max} steps"
-            )
-            return f"{message} (steps_per_process_max)", ""
-        return None
 
-    def _paths(
-        self, inner: "StepParser", root: YamlNode, scope: "StepScope"
-    ) -> dict[str, tuple[StepNode, ...]]:
-        called_scope = scope.for_called_process()
-        steps_node = root.items.get("steps")
-        if steps_node is None:
-            inner.reader.report(root, "", "steps is missing", "add `steps:` with at least one step")
-            return {}
-        steps = inner.steps(steps_node, "steps", called_scope)
-        paths = {PROCESS: (*self._validation_step(inner, root, "input", called_scope), *steps)}
-        returns = self._validation_step(inner, root, RETURNS, called_scope)
-        return {**paths, RETURNS: returns} if returns else paths
-
-    def _validation_step(
-        self, inner: "StepParser", root: YamlNode, name: str, scope: "StepScope"
-    ) -> tuple[StepNode, ...]:
-        schema = root.items["trigger"].items.get(name)
-        if schema is None or (schema.kind == "scalar" and schema.value is None):
-            return ()
-        position = (schema.line, schema.column)
-        items = {
-            "id": YamlNode("scalar", *position, f"{name}-schema", f"{name}-schema"),
-            "type": YamlNode("scalar", *position, "validate", "validate"),
-            "schema": schema,
-        }
-        node = YamlNode("map", *position, items=items, keys=dict.fromkeys(items, position))
-        return inner.steps(YamlNode("list", *position, elements=[node]), f"trigger.{name}", scope)
+def _validation_step(
+    root: YamlNode, name: str, parse_steps: ParseSteps, scope: StepScope
+) -> tuple[StepNode, ...]:
+    schema = root.items["trigger"].items.get(name)
+    if schema is None or (schema.kind == "scalar" and schema.value is None):
+        return ()
+    position = (schema.line, schema.column)
+    items = {
+        "id": YamlNode("scalar", *position, f"{name}-schema", f"{name}-schema"),
+        "type": YamlNode("scalar", *position, "validate", "validate"),
+        "schema": schema,
+    }
+    node = YamlNode("map", *position, items=items, keys=dict.fromkeys(items, position))
+    return parse_steps(YamlNode("list", *position, elements=[node]), f"trigger.{name}", scope)
 
 
 def _called_names(root: YamlNode) -> Iterator[str]:
