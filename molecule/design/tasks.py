@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.component.json_schema import Schema
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.design import (
@@ -21,7 +22,6 @@ from molecule.design import (
     file_preview,
     imported_connectors,
     linting,
-    tool_input,
 )
 from molecule.design.task_input import TaskInput
 from molecule.model.design_tasks import Task
@@ -31,11 +31,17 @@ from molecule.worker.services.node_requests import deployed_of
 
 _Handlers = Mapping[str, Callable[[TaskInput], Mapping[str, Any]]]
 
+
+def _check_tool_input(task: TaskInput) -> dict[str, list[str]]:
+    """Validate the arguments of an MCP tool call against the tool's schema."""
+    return {"errors": Schema(task.arguments["schema"]).validation_errors(task.arguments["input"])}
+
+
 _QUICK: Final[_Handlers] = {
     Task.LIST_COMPONENTS: catalog.list_components,
     Task.LINT: linting.lint,
     Task.EVALUATE: evaluation.evaluate,
-    Task.CHECK_TOOL_INPUT: tool_input.check,
+    Task.CHECK_TOOL_INPUT: _check_tool_input,
 }
 _SLOW: Final[_Handlers] = {
     Task.PREVIEW_FILE: file_preview.preview,

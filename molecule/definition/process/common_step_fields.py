@@ -4,6 +4,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.component.spec import Spec
 from molecule.definition.process.model import OnError, Output, OutputMode, RetryPolicy, WhenEmpty
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -45,6 +46,36 @@ class CommonFieldReader:
     reader: ValueReader
     node: YamlNode
     where: str
+
+    def warn_about_ignored(self, spec: Spec, *, is_operation: bool) -> None:
+        """Warn if `output` or `retry` is set on a step that ignores it.
+
+        These are not errors, because versions already deployed with them must stay loadable.
+        """
+        has_paths = bool(spec.per.startswith("block") or spec.paths or spec.named_paths)
+        ignored = {}
+        if not is_operation:
+            ignored["retry"] = (
+                "set it on the nested steps that call external systems"
+                if has_paths
+                else "remove it"
+            )
+        if has_paths:
+            has_into = "into" in spec.fields
+            hint = (
+                "use `into: NAME` instead"
+                if has_into
+                else "remove it; this step outputs whatever its nested steps output"
+            )
+            ignored["output"] = hint
+        elif spec.per == "list":
+            ignored["output"] = "remove it; this step always outputs the processed list"
+        for name, hint in ignored.items():
+            field_node = self.node.items.get(name)
+            if field_node is not None:
+                position = (field_node.line, field_node.column)
+                what = f"`{name}` has no effect on this step"
+                self.reader.findings.warn(position, f"{self.where}.{name}", what, hint)
 
     def label(self) -> str:
         """Return the step's human-readable label, or "" if it has none."""

@@ -1,7 +1,7 @@
 """Parse a process file into a `ProcessDefinition`, reporting all its errors at once."""
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -11,14 +11,19 @@ from molecule.component.registry import Registry
 from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
 from molecule.definition.process import (
-    collect_checks,
     compensation,
     fast_failover,
     spread_checks,
     subprocess_calls,
     volatile_checks,
 )
-from molecule.definition.process.model import ProcessDefinition, SourceLocation, TriggerNode
+from molecule.definition.process.model import (
+    Options,
+    ProcessDefinition,
+    SourceLocation,
+    StepNode,
+    TriggerNode,
+)
 from molecule.definition.process.options import read_options
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
@@ -115,7 +120,7 @@ class _ProcessParser:
             return None
         steps = self.steps.steps(field_node, "steps", StepScope())
         compensation.check_options(self.root, self.reader, options, steps)
-        collect_checks.check_options(self.root, self.reader, options, steps)
+        _check_collect(self.root, self.reader, options, steps)
         spread_checks.check(
             self.root, self.reader, options=options, steps=steps, file=self.steps.file
         )
@@ -248,3 +253,20 @@ class _ProcessParser:
             listening=listening,
             hearing=subscription,
         )
+
+
+def _check_collect(
+    root: YamlNode, reader: ValueReader, options: Options, steps: Sequence[StepNode]
+) -> None:
+    """Report `overlap: skip` or `overlap: replace` in a process with a `collect` step.
+
+    `collect` starts a new execution for the collected list. `skip` would drop that execution, and
+    `replace` would cancel the ones that supplied the documents.
+    """
+    if options.overlap in ("skip", "replace") and any(step.spec.at_top for step in steps):
+        what = (
+            f"{options.overlap} cannot be used with a collect step, which starts an execution "
+            "while others are still running"
+        )
+        where = "options.overlap"
+        reader.report(root.items["options"].items["overlap"], where, what, "remove `overlap`")

@@ -14,12 +14,11 @@ from molecule.component.config import Config
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
-from molecule.definition.process import compensation, guard_steps, ignored_fields
+from molecule.definition.process import compensation, guard_steps
 from molecule.definition.process.common_step_fields import COMMON_FIELDS, CommonFieldReader
 from molecule.definition.process.model import (
     Output,
     OutputMode,
-    RetryPolicy,
     SourceLocation,
     StepNode,
     Verify,
@@ -189,7 +188,8 @@ class StepParser:
         connections = self._connections(node, component, where)
         is_operation = component.kind == "operation"
         effect = _effect(fields, spec, instance, is_operation=is_operation)
-        retry = self._retry(fields, spec, effect, is_operation=is_operation)
+        fields.warn_about_ignored(spec, is_operation=is_operation)
+        retry = fields.retry(effect)
         verify = self._verify(node, where, StepScope(path, verify=True), effect)
         if config is None or instance is None:
             self._check_common_fields(fields, spec, scope, is_operation=is_operation)
@@ -228,14 +228,6 @@ class StepParser:
         if spec.guards:
             gate = guard_steps.read_guard(node, self.reader, where, around=gate)
         return StepScope(here.path, is_each, here.verify, branches, guard=gate)
-
-    def _retry(
-        self, fields: CommonFieldReader, spec: Spec, effect: Effect, *, is_operation: bool
-    ) -> RetryPolicy | None:
-        """Read `retry`, and warn if the step ignores `retry` or `output`."""
-        node, findings = fields.node, self.reader.findings
-        ignored_fields.warn(node, spec, findings, fields.where, is_operation=is_operation)
-        return fields.retry(effect)
 
     def _check_common_fields(
         self, fields: CommonFieldReader, spec: Spec, scope: StepScope, *, is_operation: bool

@@ -2,7 +2,7 @@
 
 import base64
 import hmac
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final, Protocol
 
 from molecule.component.config import Config
@@ -10,7 +10,28 @@ from molecule.component.hmac_signatures import ENCODINGS, HASHES, Signature
 from molecule.component.listener_protocols import RawRequest
 from molecule.component.spec import Field
 from molecule.model.errors import InvalidConfig, Unauthenticated
-from molecule.triggers.http.signature_presets import PRESETS
+
+PRESETS: Final[Mapping[str, Signature]] = {
+    "stripe": Signature(
+        "stripe-signature", prefix="v1=", timestamp="stripe-signature", timestamp_prefix="t="
+    ),
+    "github": Signature("x-hub-signature-256", prefix="sha256="),
+    "shopify": Signature("x-shopify-hmac-sha256", encoding="base64"),
+    "slack": Signature(
+        "x-slack-signature",
+        prefix="v0=",
+        timestamp="x-slack-request-timestamp",
+        signed="v0:{:timestamp}:{body}",
+    ),
+    "hubspot": Signature(
+        "x-hubspot-signature-v3",
+        encoding="base64",
+        timestamp="x-hubspot-request-timestamp",
+        signed="{:method}{:url}{body}{:timestamp}",
+        decoded_in_url=":/?@!$'()*,;",
+    ),
+}
+"""The signature schemes of well-known webhook senders."""
 
 FIELDS: Final = {
     "connection": Field.text(
