@@ -5,7 +5,7 @@ import type { Process, Slot, Step } from "@/process/model";
 import { canMove, insertStep, slotKeyPath, wrapStep } from "@/process/stepEdits";
 import type { Component } from "../forms/components";
 import { move } from "./actions";
-import type { Vocabulary } from "./completion";
+import type { PaletteRequest } from "./actions";
 import { Picker } from "./Picker";
 import type { Choice } from "./Picker";
 import type { EditorStore } from "./store";
@@ -17,9 +17,7 @@ import {
   stepComponents,
   triggerComponents,
 } from "./templates";
-
-export type PaletteRequest =
-  { to: "insert"; slot: Slot } | { to: "wrap" | "move"; step: Step } | { to: "change-trigger" };
+import type { Vocabulary } from "./useVocabulary";
 
 const GROUPS = new Map([
   ["transform", "Transform"],

@@ -10,12 +10,12 @@ import { Decoration, EditorView, keymap, lineNumbers, tooltips } from "@codemirr
 import { useEffect, useLayoutEffect, useRef } from "react";
 import { rangeOf } from "@/process/model";
 import { completeAt } from "./completion";
-import type { Vocabulary } from "./completion";
 import styles from "./editor.module.css";
 import { hangingIndent } from "./hangingIndent";
 import type { LintResult } from "./problems";
 import type { EditorStore, Snapshot } from "./store";
 import { yamlTheme } from "./yamlTheme";
+import type { Vocabulary } from "./useVocabulary";
 
 const COMPLETION = new Compartment();
 const SELECTED_LINE = Decoration.line({ class: "cm-selected-step" });

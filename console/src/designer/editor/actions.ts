@@ -30,9 +30,11 @@ import {
   unwrapStep,
 } from "@/process/stepEdits";
 import type { Component } from "../forms/components";
-import type { PaletteRequest } from "./Palette";
 import type { EditorStore } from "./store";
 import { newPaths } from "./templates";
+
+export type PaletteRequest =
+  { to: "insert"; slot: Slot } | { to: "wrap" | "move"; step: Step } | { to: "change-trigger" };
 
 export interface Editing {
   store: EditorStore;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { completeAt } from "./completion";
-import type { Vocabulary } from "./completion";
+import type { Vocabulary } from "./useVocabulary";
 
 const component = (kind: string, type: string, properties: object) => ({
   kind,

@@ -8,11 +8,7 @@ import { complete, interpolations } from "../expressions/completion";
 import type { Catalog, FieldSchema } from "../forms/components";
 import { findComponent } from "../forms/sections";
 import { stepComponents, triggerComponents } from "./templates";
-
-export interface Vocabulary {
-  catalog: Catalog;
-  connections: readonly { name: string; connector: string }[];
-}
+import type { Vocabulary } from "./useVocabulary";
 
 /** Stands in for the word at the cursor, so that the parser finds its place in the document. */
 const PROBE = "completion-probe";

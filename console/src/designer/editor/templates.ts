@@ -6,7 +6,7 @@ import type { Process, Slot, Step } from "@/process/model";
 import { stepIds, uniqueId } from "@/process/stepEdits";
 import { quoteName } from "../expressions/paths";
 import type { Catalog, Component, ImportedOperations } from "../forms/components";
-import type { Vocabulary } from "./completion";
+import type { Vocabulary } from "./useVocabulary";
 
 export function stepComponents(catalog: Catalog): Component[] {
   return catalog.items.filter(({ kind }) => kind === "step" || kind === "operation");

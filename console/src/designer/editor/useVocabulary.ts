@@ -1,8 +1,13 @@
 import { useMemo } from "react";
 import { parseYaml, valueAt } from "@/process/document";
 import { useComponents } from "../forms/components";
+import type { Catalog } from "../forms/components";
 import { useDeployedFiles } from "../forms/useDeployedFiles";
-import type { Vocabulary } from "./completion";
+
+export interface Vocabulary {
+  catalog: Catalog;
+  connections: readonly { name: string; connector: string }[];
+}
 
 type Files = Readonly<Record<string, string>>;
 

@@ -1,12 +1,15 @@
-import { Plug } from "lucide-react";
+/** A form field, and the controls for lists, maps and objects, whose items are fields again. */
+
+import { Plug, Plus, X } from "lucide-react";
 import { useContext, useId, useRef, useState } from "react";
 import { valueAt } from "@/process/document";
-import { Button } from "@/ui";
-import { ListControl, MapControl, ObjectControl } from "./collections";
+import { Button, IconButton } from "@/ui";
+import { isRecord } from "../samples/shape";
+import type { FieldSchema } from "./components";
 import { EditConnectionsContext, FormContext } from "./context";
 import type { ControlProps } from "./context";
-import { fits, modesOf } from "./editors";
-import type { Editor, KeyPath } from "./editors";
+import { changeKey, fits, labelOf, modesOf } from "./editors";
+import type { Editor, KeyPath, OnChange } from "./editors";
 import styles from "./forms.module.css";
 import { Hint, Prose } from "./Hint";
 import { Picker } from "./Picker";
@@ -19,6 +22,8 @@ import {
   TextControl,
   YamlControl,
 } from "./scalars";
+import { fieldsOf, unknownFields } from "./sections";
+import { useDraft } from "./useDraft";
 
 const TEXT_EDITORS: Editor["is"][] = ["text", "expression", "template", "code", "picker"];
 
@@ -133,6 +138,205 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
           </Button>
         </div>
       )}
+    </div>
+  );
+}
+
+function ObjectControl({ label, schema, path, value, onChange }: ControlProps) {
+  return (
+    <div className={styles.nested} role="group" aria-label={label}>
+      {[...fieldsOf(schema, value), ...unknownFields(value, [schema])].map((field) => (
+        <FormField
+          key={field.key}
+          label={labelOf(field.name)}
+          schema={field.schema}
+          path={[...path, field.key]}
+          value={valueAt(value, [field.key])}
+          onChange={changeKey(value, field.key, onChange)}
+          isRequired={field.isRequired && value != null}
+        />
+      ))}
+    </div>
+  );
+}
+
+function AddButton({ label, onClick }: { label: string; onClick: () => void }) {
+  return (
+    <Button
+      small
+      variant="quiet"
+      icon={Plus}
+      aria-label={`Add to ${label}`}
+      data-add
+      onClick={onClick}
+    >
+      Add
+    </Button>
+  );
+}
+
+interface ItemsProps extends ControlProps {
+  item: FieldSchema;
+  /** Whether the items hold steps, and so are added on the canvas. */
+  hasSteps?: boolean;
+}
+
+function ListControl({ label, item, hasSteps, path, value, onChange }: ItemsProps) {
+  const isList = Array.isArray(value);
+  const items: unknown[] = isList ? value : value == null ? [] : [value];
+  // The index of an empty last row, which is written once it has a value.
+  const [blank, setBlank] = useState(-1);
+  const rows = blank === items.length ? [...items, undefined] : items;
+  const changeItem =
+    (at: number): OnChange =>
+    (below, next) => {
+      if (at === items.length) setBlank(-1);
+      // An emptied item keeps its row until it is removed.
+      const kept = next ?? (below.length ? undefined : isRecord(items[at]) ? {} : "");
+      if (isList) onChange([at, ...below], kept);
+      else
+        onChange(
+          [],
+          at === 0 && items.length && !isRecord(kept) ? kept : [...items.slice(0, at), kept],
+        );
+    };
+  const remove = (at: number) => {
+    setBlank(-1);
+    if (at < items.length) onChange(items.length > 1 ? [at] : [], undefined);
+  };
+  return (
+    <div className={styles.items} role="group" aria-label={label}>
+      {rows.map((each, at) => (
+        <div key={at} className={styles.item}>
+          <FormField
+            label={`${label} ${at + 1}`}
+            hideLabel
+            schema={item}
+            path={isList ? [...path, at] : path}
+            value={each}
+            onChange={changeItem(at)}
+          />
+          <IconButton
+            small
+            icon={X}
+            label={`Remove ${label} ${at + 1}${hasSteps ? " and its steps" : ""}`}
+            onClick={() => remove(at)}
+          />
+        </div>
+      ))}
+      {!hasSteps && <AddButton label={label} onClick={() => setBlank(items.length)} />}
+    </div>
+  );
+}
+
+interface Row {
+  id: number;
+  key: string;
+  /** Whether the row stays although its key has no value. */
+  isKept?: boolean;
+}
+
+interface KeyProps {
+  label: string;
+  row: Row;
+  hasValue: boolean;
+  taken: readonly string[];
+  onRename: (key: string) => void;
+}
+
+/** Edit a key. One that has a value is renamed when editing ends, and not for every keystroke. */
+function KeyInput({ label, row, hasValue, taken, onRename }: KeyProps) {
+  const [text, edit] = useDraft(row.key);
+  const isTaken = (key: string) => key !== row.key && taken.includes(key);
+  const commit = () => {
+    if (!text) edit(row.key);
+    else if (text !== row.key && !isTaken(text)) onRename(text);
+  };
+  return (
+    <>
+      <input
+        className={`${styles.input} ${styles.key}`}
+        aria-label={label}
+        aria-invalid={isTaken(text) || undefined}
+        placeholder="Name"
+        autoFocus={!row.key}
+        spellCheck={false}
+        value={text}
+        onChange={({ target }) => {
+          edit(target.value);
+          if (!hasValue && !isTaken(target.value)) onRename(target.value);
+        }}
+        onBlur={commit}
+        onKeyDown={(event) => event.key === "Enter" && commit()}
+      />
+      {isTaken(text) && <small data-tone="danger">This name is already used.</small>}
+    </>
+  );
+}
+
+function MapControl({ label, item, hasSteps, path, value, onChange }: ItemsProps) {
+  const keys = isRecord(value) ? Object.keys(value) : [];
+  // Rows have their own identity, so that they keep their place and focus when they are renamed.
+  const [known, setRows] = useState<Row[]>([]);
+  const nextId = Math.max(0, ...known.map(({ id }) => id)) + 1;
+  const rows: Row[] = [
+    ...known.filter((row) => row.isKept || keys.includes(row.key)),
+    ...keys
+      .filter((key) => !known.some((row) => row.key === key))
+      .map((key, at) => ({ id: nextId + at, key })),
+  ];
+  const update = (row: Row, key: string) =>
+    setRows(rows.map((each) => (each === row ? { id: row.id, key, isKept: !hasSteps } : each)));
+  const rename = (row: Row, key: string) => {
+    const hasValue = keys.includes(row.key);
+    update(row, key);
+    if (!hasValue) return;
+    const entries = keys.map((each) => [each === row.key ? key : each, valueAt(value, [each])]);
+    onChange([], Object.fromEntries(entries));
+  };
+  const remove = (row: Row) => {
+    setRows(rows.filter((each) => each !== row));
+    if (keys.includes(row.key)) changeKey(value, row.key, onChange)([], undefined);
+  };
+  const add = () => setRows([...rows, { id: nextId + keys.length, key: "", isKept: true }]);
+  const changeRow =
+    (row: Row): OnChange =>
+    (below, next) => {
+      if (!row.isKept && !below.length) update(row, row.key);
+      changeKey(value, row.key, onChange)(below, next);
+    };
+  return (
+    <div className={styles.items} role="group" aria-label={label}>
+      {rows.map((row, at) => (
+        <div key={row.id} className={styles.item}>
+          <div className={styles.entry}>
+            <KeyInput
+              label={`${label}: name ${at + 1}`}
+              row={row}
+              hasValue={keys.includes(row.key)}
+              taken={rows.map(({ key }) => key).filter(Boolean)}
+              onRename={(key) => rename(row, key)}
+            />
+            {row.key && (
+              <FormField
+                label={`${label}: ${row.key}`}
+                hideLabel
+                schema={item}
+                path={[...path, row.key]}
+                value={valueAt(value, [row.key])}
+                onChange={changeRow(row)}
+              />
+            )}
+          </div>
+          <IconButton
+            small
+            icon={X}
+            label={`Remove ${row.key || "row"}${hasSteps ? " and its steps" : ""}`}
+            onClick={() => remove(row)}
+          />
+        </div>
+      ))}
+      {!hasSteps && <AddButton label={label} onClick={add} />}
     </div>
   );
 }

@@ -1,14 +1,20 @@
 import { useState } from "react";
 import { Button, Checkbox, Dialog } from "@/ui";
 import { useImported } from "../forms/components";
+import type { OnChange } from "../forms/editors";
 import { inputShape } from "../samples/importedShapes";
 import { useSamples } from "../samples/SampleProvider";
 import { shapeOfSchema } from "../samples/shape";
 import { Mapper } from "./Mapper";
-import type { MapStep } from "./MapperLauncher";
 import { readMapping, updateMapping, withShape } from "./mapping";
 import type { Target } from "./mapping";
 import { useHistory } from "./useHistory";
+
+export interface MapStep {
+  step: Record<string, unknown>;
+  next?: Record<string, unknown>;
+  onChange: OnChange;
+}
 
 /** Edit a copy of a `map` step, and change the step only when the user applies the result. */
 export default function MapperDialog({

@@ -1,15 +1,9 @@
 import { Waypoints } from "lucide-react";
 import { lazy, Suspense, useState } from "react";
 import { Button } from "@/ui";
-import type { OnChange } from "../forms/editors";
+import type { MapStep } from "./MapperDialog";
 
 const MapperDialog = lazy(() => import("./MapperDialog"));
-
-export interface MapStep {
-  step: Record<string, unknown>;
-  next?: Record<string, unknown>;
-  onChange: OnChange;
-}
 
 /** The button that opens the visual mapper for a `map` step. */
 export function MapperLauncher(props: MapStep) {
