@@ -4,11 +4,9 @@ A node has at least three long-lived processes, so a few megabytes in each add u
 """
 
 import gc
+import importlib
 import os
 import sys
-
-# structlog imports `rich` for console output whenever it is installed, but nodes log JSON.
-sys.modules["rich"] = None  # type: ignore[assignment]  # Makes the import fail.
 
 # Molecule uses no pydantic plugins, and searching for them reads every installed distribution.
 os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
@@ -16,6 +14,15 @@ os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
 # Until `freeze_heap` runs, only long-lived module objects are created, and one collection would add
 # about 5% to the startup time. No process reaches this threshold before then.
 gc.set_threshold(1_000_000, 20, 100)
+
+# structlog imports `rich` whenever it is installed, for console output that nodes never write, and
+# has no setting for that. `rich` is hidden during this one import, so extensions can still use it.
+if "rich" not in sys.modules:
+    sys.modules["rich"] = None  # type: ignore[assignment]  # Makes the import fail.
+    try:
+        importlib.import_module("structlog")
+    finally:
+        del sys.modules["rich"]
 
 
 def freeze_heap(*, objects: int) -> None:

@@ -22,6 +22,14 @@ def test_a_process_that_writes_json_lines_does_without_a_console(root: str) -> N
     assert loaded(root, "rich", "pygments") == ""
 
 
+@pytest.mark.parametrize(
+    "modules",
+    ["molecule.worker.__main__, rich.table", "rich.table, molecule.telemetry.startup_tuning"],
+)
+def test_an_extension_can_import_rich(modules: str) -> None:
+    assert loaded(modules, "rich", "rich.table") == "rich rich.table"
+
+
 @pytest.mark.parametrize("root", ["molecule.gateway", "molecule.worker.__main__"])
 def test_a_process_that_speaks_to_its_own_node_alone_makes_no_certificates(root: str) -> None:
     assert loaded(root, "cryptography", "pysyncobj", "aiosqlite") == ""
