@@ -51,12 +51,12 @@ class Inbox(asyncio.Queue["MQTTMessage | None"]):
 
     size_bytes = 0
 
-    def _put(self, item: MQTTMessage | None) -> None:
-        super()._put(item)
+    def put_nowait(self, item: MQTTMessage | None) -> None:
+        super().put_nowait(item)
         self.size_bytes += _size(item)
 
-    def _get(self) -> MQTTMessage | None:
-        item = super()._get()
+    def get_nowait(self) -> MQTTMessage | None:
+        item = super().get_nowait()
         self.size_bytes -= _size(item)
         return item
 

@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 
 from molecule.api import server as api_server
 from molecule.api.application import build
@@ -95,3 +96,17 @@ def test_an_expired_certificate_is_told_with_what_to_do_until_there_is_a_new_one
     certificates.write(issued(now=now), Path(files.certificate), Path(files.key))
     assert certificate.reload()
     assert certificate.expiry_message() == ""
+
+
+@pytest.mark.parametrize("year", [1998, 2049, 2050, 2300])  # From 2050, years have four digits.
+def test_the_expiry_is_that_of_the_first_certificate_in_the_file(
+    files: TlsFiles, year: int
+) -> None:
+    pair = issued(now=datetime(year, 1, 2, 3, 4, 5, tzinfo=UTC))
+    expires = x509.load_pem_x509_certificate(pair.certificate_pem).not_valid_after_utc
+    bundle = b"Bag Attributes\n" + pair.key_pem + pair.certificate_pem + CA.certificate_pem
+    Path(files.certificate).write_bytes(bundle.replace(b"\n", b"\r\n"))
+    Path(files.key).write_bytes(pair.key_pem)
+    certificate, _ = live(files, iter([expires.timestamp() - 1, expires.timestamp()]).__next__)
+    assert certificate.expiry_message() == ""
+    assert f"expired at {expires:%Y-%m-%d %H:%M:%S}Z" in certificate.expiry_message()

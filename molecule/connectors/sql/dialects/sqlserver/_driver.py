@@ -154,7 +154,7 @@ class Dialect(MSDialect_mssqlpython):
 
     def get_driver_connection(self, connection: Any) -> Any:
         """Return the driver's own connection object."""
-        return connection._connection.raw  # noqa: SLF001 - as SQLAlchemy's own dialects do
+        return connection.driver_connection.raw
 
     def do_terminate(self, dbapi_connection: Any) -> None:
         """Close the connection without waiting."""
