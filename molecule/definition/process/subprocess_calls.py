@@ -101,7 +101,7 @@ def check_callable(
     type_ = trigger.items.get("type") if trigger is not None else None
     if type_ is None or type_.text != CALLED_TRIGGER:
         return (
-            (f"the process {name} cannot be called, because its trigger is not `{CALLED_TRIGGER}`"),
+            f"the process {name} cannot be called, because its trigger is not `{CALLED_TRIGGER}`",
             f"set `trigger: {{type: {CALLED_TRIGGER}}}` in that process",
         )
     if step_count > limits.steps_per_process_max:
