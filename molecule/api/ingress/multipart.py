@@ -1,7 +1,8 @@
 """Parse `multipart/form-data` bodies (RFC 7578).
 
 The `email` package reads only the headers of each part. It reads content line by line, which would
-block the gateway during a large upload.
+block the gateway during a large upload. python-multipart rejects forms that listeners accept: those
+with LF line endings, folded headers or a preamble that starts with a hyphen.
 
 Invariant: the content of a file is exactly the bytes that were sent.
 """

@@ -74,6 +74,15 @@ def test_parts_as_clients_write_them(headers, content, expected):
 
 
 @pytest.mark.parametrize(
+    "start",
+    [FIELD.replace(b"\r\n", b"\n"), FIELD.replace(b"; ", b";\r\n "), b"-- preamble\r\n" + FIELD],
+    ids=["lf_line_endings", "folded_header", "preamble_with_hyphens"],
+)
+def test_unusual_framing_is_accepted(start):
+    assert list(multipart.parse_parts(start + b"--b--", "b")) == [("a", "1")]
+
+
+@pytest.mark.parametrize(
     ("body", "message"),
     [
         (b"plain", "does not contain the boundary"),
