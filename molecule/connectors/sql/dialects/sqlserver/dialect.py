@@ -91,7 +91,7 @@ class SqlServer:
         from sqlalchemy.dialects import registry
         from sqlalchemy.ext.asyncio import create_async_engine
 
-        registry.register("mssql.molecule", f"{__package__}._sqlserver_driver", "Dialect")
+        registry.register("mssql.molecule", f"{__package__}._driver", "Dialect")
         engine = create_async_engine(
             "mssql+molecule://",
             pool_size=self._server.pool,
