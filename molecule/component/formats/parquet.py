@@ -1,18 +1,16 @@
-"""Read and write Parquet with DuckDB, which `sql.transform` also uses.
+"""Read Parquet with DuckDB, which `sql.transform` also uses.
 
-DuckDB works on a single in-memory file and has no other external access.
+DuckDB works on a single file and has no other external access.
 
 Invariant: no digit is lost, and highly compressed files are read in batches within a memory limit.
 """
 
 import datetime as dt
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from io import BytesIO
 from typing import IO, Any, Final, Self
 
 from molecule.component.formats.decompression import join_chunks
-from molecule.component.formats.layouts import ParquetLayout
 from molecule.component.formats.records import (
     BadRecord,
     ReadOptions,
@@ -23,8 +21,6 @@ from molecule.component.formats.records import (
 )
 from molecule.component.formats.streaming.single_file_system import file_system_of
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
-from molecule.component.sql_columns import columns_of
-from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.rows import Rows
@@ -63,12 +59,13 @@ _MESSAGE_LENGTH_MAX: Final = 200
 
 
 class _InMemoryDatabase:
-    """A context manager for an in-memory DuckDB database with one in-memory file."""
+    """A context manager for an in-memory DuckDB database that can read only `file`."""
 
-    def __init__(self, content: bytes | None = None, *, file: IO[bytes] | None = None) -> None:
+    def __init__(self, file: IO[bytes]) -> None:
         try:
             import duckdb
-            from fsspec.implementations.memory import MemoryFileSystem
+
+            file_system = file_system_of(file)
         except ImportError:
             raise StepError(
                 "format parquet requires the duckdb and fsspec libraries on this node; "
@@ -77,13 +74,8 @@ class _InMemoryDatabase:
                 error_code="missing_library",
             ) from None
         self.error = duckdb.Error
-        self._files = MemoryFileSystem(skip_instance_cache=True)
-        # By default all `MemoryFileSystem` instances in a process share one store.
-        self._files.store, self._files.pseudo_dirs = {}, [""]
-        if content is not None:
-            self._files.pipe_file(_PATH, content)
         self._database = duckdb.connect(":memory:", config=_SETTINGS)
-        self._database.register_filesystem(self._files if file is None else file_system_of(file))
+        self._database.register_filesystem(file_system)
         self._database.execute(_LOCKDOWN_SQL)
 
     def __enter__(self) -> Self:
@@ -92,21 +84,16 @@ class _InMemoryDatabase:
     def __exit__(self, *_: object) -> None:
         self._database.close()
 
-    def execute(self, statement: str, *values: Any) -> Any:
+    def execute(self, statement: str) -> Any:
         """Execute a statement and return its cursor."""
-        return self._database.execute(statement, values or None)
-
-    def content(self) -> bytes:
-        """Return the bytes of the in-memory file."""
-        content: bytes = self._files.cat_file(_PATH)
-        return content
+        return self._database.execute(statement)
 
 
 def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
     with (
         options.spool(chunks) if options.spool else BytesIO(join_chunks(chunks)) as file,
-        _InMemoryDatabase(file=file) as memory,
+        _InMemoryDatabase(file) as memory,
     ):
         try:
             cursor = memory.execute(_SELECT_ALL)
@@ -187,37 +174,6 @@ def _record(
             number, line, f"the row is longer than the limit of {bytes_max} characters", b""
         )
     return Record(number, line, value, size)
-
-
-def parquet_bytes(rows: Sequence[Any], layout: ParquetLayout) -> bytes:
-    """Return a Parquet file with the layout's columns first. Raises `StepError` (data)."""
-    if not all(isinstance(row, dict) for row in rows):
-        raise data_error("format parquet requires each document to be an object", field="format")
-    columns = columns_of(rows, layout.columns)
-    if not columns:
-        raise data_error(
-            "format parquet requires at least one column; declare one in layout.columns"
-        )
-    # Parquet has no 128-bit integers, and DuckDB would write them as floats.
-    columns = [
-        replace(column, kind="DECIMAL(38,0)") if column.kind == "HUGEINT" else column
-        for column in columns
-    ]
-    text = ", ".join(f"{_quoted(column.name)} {column.kind}" for column in columns)
-    lists = ", ".join(
-        f"unnest(${at}::{column.input_type}[]::{column.kind}[])"
-        for at, column in enumerate(columns, 1)
-    )
-    with _InMemoryDatabase() as memory:
-        try:
-            memory.execute(f"CREATE TABLE rows ({text})")
-            if rows:
-                cells = [column.cells(rows) for column in columns]
-                memory.execute(f"INSERT INTO rows SELECT {lists}", *cells)
-            memory.execute(f"COPY rows TO '{_PATH}' (FORMAT parquet)")
-            return memory.content()
-        except memory.error as error:
-            raise data_error(f"format parquet: {_error_summary(error)}", field="format") from None
 
 
 def _quoted(name: str) -> str:

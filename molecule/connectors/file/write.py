@@ -56,7 +56,6 @@ class BaseWrite:
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     path_field = "path"
-    streams_content = True
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
