@@ -1,6 +1,10 @@
 """Parquet: numbers keep their precision, rows are streamed, and corruption is reported."""
 
+import socket
 import sys
+from io import BytesIO
+from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any
 
 import duckdb
@@ -34,9 +38,10 @@ def written(rows: Any, **columns: str) -> bytes:
 
 def of_query(query: str) -> bytes:
     """A file as another program may write it."""
-    with parquet._InMemoryDatabase() as memory:
-        memory.execute(f"COPY ({query}) TO 'memory://file.parquet' (FORMAT parquet)")
-        return memory.content()
+    with NamedTemporaryFile() as file, duckdb.connect() as database:
+        database.execute("SET TimeZone = 'UTC'")
+        database.execute(f"COPY ({query}) TO '{file.name}' (FORMAT parquet)")
+        return Path(file.name).read_bytes()
 
 
 def test_what_is_written_is_read_again() -> None:
@@ -52,7 +57,7 @@ def test_what_is_written_is_read_again() -> None:
 def test_types_of_columns_are_those_of_the_layout() -> None:
     types = {"amount": "DECIMAL(12,2)", "day": "DATE", "at": "TIMESTAMP", "id": "DECIMAL(38,0)"}
     row = {"amount": "12.50", "day": "2026-03-01", "at": "2026-03-01T10:00:00", "id": "1" * 38}
-    with parquet._InMemoryDatabase(written([row, {}], **types)) as memory:
+    with parquet._InMemoryDatabase(BytesIO(written([row, {}], **types))) as memory:
         result = memory.execute("DESCRIBE FROM 'memory://file.parquet'").fetchall()
     assert [kind for _, kind, *_ in result] == [
         "DECIMAL(12,2)",
@@ -130,9 +135,13 @@ def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.Mon
     assert raised.value.error_code == "missing_library"
 
 
-def test_it_reaches_no_other_file() -> None:
-    with parquet._InMemoryDatabase() as memory:
-        for path in ("/etc/hostname", "memory:///../etc/hostname", "https://x.invalid/a"):
+def test_it_reaches_no_other_file(tmp_path: Path) -> None:
+    (other := tmp_path / "other.txt").write_text("secret")
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        parquet._InMemoryDatabase(BytesIO(b"given")) as memory,
+    ):
+        for path in (other, f"memory:///..{other}", f"https://127.0.0.1:{server.getsockname()[1]}"):
             with pytest.raises(duckdb.Error):
                 memory.execute(f"SELECT * FROM read_text('{path}')").fetchall()
         with pytest.raises(duckdb.Error, match="lock"):
