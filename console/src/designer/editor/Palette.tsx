@@ -1,7 +1,7 @@
 import { MoveRight } from "lucide-react";
 import { appearanceOf } from "@/diagram/appearance";
 import { setValue } from "@/process/edit";
-import type { Process, Slot, Step } from "@/process/model";
+import type { Process } from "@/process/model";
 import { canMove, insertStep, slotKeyPath, wrapStep } from "@/process/stepEdits";
 import type { Component } from "../forms/components";
 import { move } from "./actions";
