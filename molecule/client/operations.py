@@ -9,8 +9,8 @@ from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
 from typing import Any, Final, Literal, TypeAlias, TypedDict, TypeVar
-from urllib.parse import quote
 
+from molecule.client import routes
 from molecule.client.errors import ClientError, Rejected
 from molecule.client.failover import ApiRequest, ApiResponse
 from molecule.client.generated_keys import KEYS
@@ -22,11 +22,9 @@ Call: TypeAlias = Generator[ApiRequest, ApiResponse, T]
 Stream: TypeAlias = Generator[ApiRequest | T, Any, None]
 FileFormat: TypeAlias = Literal["csv", "jsonl"]
 
-_PATH: Final = "/api/v1/executions"
 _WAIT_S_MAX: Final = 30.0
 """Longest wait in a single request. Longer waits use several requests."""
 _FOLLOW_WAIT_S: Final = 1.0
-_DOWNLOAD_WAIT_S: Final = 60.0
 
 
 class SubmitOptions(TypedDict, total=False):
@@ -66,8 +64,8 @@ def submit(
     """Submit one execution, and wait up to `wait_s` for it."""
     first_s = min(wait_s, _WAIT_S_MAX)
     body = {"process": process, "documents": list(documents), **_without(options, "key")}
-    call = ApiRequest(
-        f"submit to {process}", "POST", _PATH, _wait_query(first_s), to_document(body), "", first_s
+    call = routes.SUBMIT.request(
+        f"submit to {process}", query=_wait_query(first_s), body=to_document(body), wait_s=first_s
     )
     key, response = yield from _send_with_key(call, options.get("key"))
     accepted = Result.from_json(response.value)
@@ -90,7 +88,7 @@ def submit_batch(process: str, inputs: Iterable[Any], options: SubmitOptions) ->
         return BatchResult({}, {}, _key(options.get("key")))
     body = {"process": process, "submissions": items, **_without(options, "key", "expires")}
     action = f"submit to {process}"
-    call = ApiRequest(action, "POST", f"{_PATH}:batch", body=to_document(body))
+    call = routes.SUBMIT_BATCH.request(action, body=to_document(body))
     key, response = yield from _send_with_key(call, options.get("key"))
     batch = BatchResult({}, {}, key)
     for position, item in enumerate(response.value["results"]):
@@ -108,9 +106,8 @@ def wait(execution: str, timeout_s: float | None) -> Call[Result]:
     left_s = math.inf if timeout_s is None else timeout_s
     while True:
         wait_s = max(0.0, min(left_s, _WAIT_S_MAX))
-        path = _path(execution, "result")
-        response = yield ApiRequest(
-            f"wait for {execution}", "GET", path, _wait_query(wait_s), wait_s=wait_s
+        response = yield routes.GET_RESULT.request(
+            f"wait for {execution}", _checked(execution), query=_wait_query(wait_s), wait_s=wait_s
         )
         result, left_s = Result.from_json(response.value), left_s - wait_s
         if not result.is_active or left_s <= 0:
@@ -119,13 +116,13 @@ def wait(execution: str, timeout_s: float | None) -> Call[Result]:
 
 def get(execution: str) -> Call[Execution]:
     """Read an execution."""
-    response = yield ApiRequest(f"show {execution}", "GET", _path(execution))
+    response = yield routes.GET_EXECUTION.request(f"show {execution}", _checked(execution))
     return Execution.from_json(response.value)
 
 
 def progress(execution: str) -> Call[Progress | None]:
     """Read the progress of an execution."""
-    response = yield ApiRequest(f"show {execution}", "GET", _path(execution, "progress"))
+    response = yield routes.GET_PROGRESS.request(f"show {execution}", _checked(execution))
     counts = response.value["progress"]
     return Progress.from_json(counts) if counts else None
 
@@ -138,29 +135,24 @@ def rejected_rows(execution: str, file_format: FileFormat) -> Call[bytes]:
 
 def rejected_rows_request(execution: str, file_format: FileFormat) -> ApiRequest:
     """Return the request for the file of an execution's dead letters."""
-    return ApiRequest(
-        f"download the rejected rows of {execution}",
-        "GET",
-        _path(execution, "rejected-rows"),
-        {"format": file_format},
-        wait_s=_DOWNLOAD_WAIT_S,
-        is_download=True,
-    )
+    action, query = f"download the rejected rows of {execution}", {"format": file_format}
+    return routes.EXPORT_REJECTED_ROWS.request(action, _checked(execution), query=query)
 
 
 def cancel(execution: str, reason: str) -> Call[Execution]:
     """Cancel an execution."""
-    path = _path(execution, "cancel")
-    response = yield ApiRequest(f"cancel {execution}", "POST", path, body={"reason": reason})
+    body = {"reason": reason}
+    call = routes.CANCEL_EXECUTION.request(f"cancel {execution}", _checked(execution), body=body)
+    response = yield replace(call, is_repeatable=True)  # Every call of this client fails over.
     return Execution.from_json(response.value)
 
 
 def signal(execution: str, name: str, value: Any, correlation: str, key: str | None) -> Call[bool]:
     """Send a signal, and return whether its key was new."""
-    path = _path(execution, "signals", name)
+    names = _checked(execution), _checked(name)
     query = {"correlation": correlation} if correlation else {}
-    response = yield ApiRequest(
-        f"signal {execution}", "POST", path, query, to_document(value), _key(key)
+    response = yield routes.SEND_SIGNAL.request(
+        f"signal {execution}", *names, query=query, body=to_document(value), key=_key(key)
     )
     return not response.value["repeated_key"]
 
@@ -174,7 +166,7 @@ def search(filters: SearchFilters, page_size: int) -> Stream[Execution]:
     query |= {f"track.{name}": value for name, value in filters.get("track", {}).items()}
     query["limit"] = str(page_size)
     while True:
-        page = (yield ApiRequest("list executions", "GET", _PATH, query)).value
+        page = (yield routes.LIST_EXECUTIONS.request("list executions", query=query)).value
         for item in page["items"]:
             yield Execution.from_json(item)
         if not page.get("next"):
@@ -184,7 +176,8 @@ def search(filters: SearchFilters, page_size: int) -> Stream[Execution]:
 
 def follow(execution: str) -> Stream[TimelineEvent]:
     """Yield each timeline event once, until the execution is no longer active."""
-    query, path = {"limit": "500"}, _path(execution, "timeline")
+    call = routes.GET_TIMELINE.request(f"follow {execution}", _checked(execution))
+    query = {"limit": "500"}
     wait_s, is_active = 0.0, True
     while is_active:
         # The state is read first, so that the last events are not missed.
@@ -193,7 +186,7 @@ def follow(execution: str) -> Stream[TimelineEvent]:
         if not is_active:
             query = {**query, "fresh": "true"}  # After a failover, the next node may lag.
         while has_more:
-            page = (yield ApiRequest(f"follow {execution}", "GET", path, query)).value
+            page = (yield replace(call, query=query)).value
             for row in page["items"]:
                 query = {**query, "cursor": f"{row['index']}.{row['number']}"}
                 yield TimelineEvent.from_json(row)
@@ -228,11 +221,10 @@ def _key(key: str | None) -> str:
     return key
 
 
-def _path(*segments: str) -> str:
-    for segment in segments:
-        if not segment.strip(".") or "/" in segment:
-            raise ClientError(f"{segment!r} is not an execution id or a signal name")
-    return "/".join((_PATH, *(quote(segment, safe="") for segment in segments)))
+def _checked(name: str) -> str:
+    if not name.strip(".") or "/" in name:
+        raise ClientError(f"{name!r} is not an execution id or a signal name")
+    return name
 
 
 def _wait_query(wait_s: float) -> dict[str, str]:

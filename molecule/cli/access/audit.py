@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
     PAGE,
@@ -20,12 +20,13 @@ from molecule.cli.client.options import (
     non_empty,
     resolve_relative_time,
 )
+from molecule.client import routes
+from molecule.client.routes import Route
 from molecule.model.encoding import audit_chain
 from molecule.model.encoding.audit_chain import AuditChain, BrokenChain, ChainVerifier, Link
 
 app = App(name="audit", help="List, verify and export the audit log.")
 
-_PATH: Final = "/api/v1/audit"
 _COLUMNS: Final = (
     *("sequence", "at_ms", "actor", "action", "environment", "target", "outcome", "address"),
     "reason",
@@ -59,7 +60,9 @@ def list_records(
     items: list[dict[str, Any]] = []
     with shared.cluster() as cluster:
         while True:
-            call = ApiRequest("list audit records", "GET", _PATH, query=filters | page.query())
+            call = routes.LIST_AUDIT_RECORDS.request(
+                "list audit records", query=filters | page.query()
+            )
             answer = cluster.request(call).value
             items += answer["items"]
             page = PageOptions(page.limit - len(answer["items"]), answer["next"])
@@ -113,7 +116,7 @@ def _verify_nodes(shared: CommonOptions, anchor: str) -> list[dict[str, Any]]:
     for url in context.urls:
         try:
             with ClusterClient(replace(context, urls=(url,))) as node:
-                *_, result = _pages(node, "verify", non_empty(anchor=anchor))
+                *_, result = _pages(node, routes.VERIFY_AUDIT_LOG, non_empty(anchor=anchor))
         except Failure as failure:
             if failure.problem or (url == context.urls[-1] and not results):
                 raise
@@ -164,7 +167,7 @@ def export(*, shared: CommonOptions = SHARED) -> None:
     """
     last = None
     with shared.cluster() as cluster:
-        for page in _pages(cluster, "export", {}):
+        for page in _pages(cluster, routes.EXPORT_AUDIT_LOG, {}):
             lines = page["items"]
             if last is None:
                 last, lines = page["chain"]["last"], [{"chain": page["chain"]}, *lines]
@@ -175,9 +178,9 @@ def export(*, shared: CommonOptions = SHARED) -> None:
                 sys.stdout.write(audit_chain.encode(line).decode() + "\n")
 
 
-def _pages(cluster: ClusterClient, verb: str, query: dict[str, str]) -> Iterator[dict[str, Any]]:
+def _pages(cluster: ClusterClient, route: Route, query: dict[str, str]) -> Iterator[dict[str, Any]]:
     while True:
-        call = ApiRequest(f"{verb} the audit log", "GET", f"{_PATH}/{verb}", query=query)
+        call = route.request(f"{route.verb} the audit log", query=query)
         page = cluster.request(call).value
         yield page
         if not page["next"]:

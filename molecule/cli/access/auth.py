@@ -1,14 +1,13 @@
 """The `molecule auth` commands: check permissions."""
 
 from typing import Annotated
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+from molecule.client import routes
 
 app = App(name="auth", help="Check permissions.")
 
@@ -26,9 +25,8 @@ def can_i(
 ) -> ExitCode:
     """Print yes and exit with 0 if you have a permission, or print no and exit with 1."""
     query = non_empty(environment=environment, process=process, **{"as": subject})
-    path = f"/api/v1/permissions/{quote(permission, safe='')}"
-    with shared.cluster() as cluster:
-        check = cluster.request(ApiRequest(f"check {permission}", "GET", path, query=query)).value
+    call = routes.CHECK_PERMISSION.request(f"check {permission}", permission, query=query)
+    check = shared.request(call)
     if shared.output == "table":
         print("yes" if check["allowed"] else "no")
     else:

@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
+from molecule.client import routes
 
 _ACTION: Final = "sign in through the identity provider"
-_PATH: Final = "/api/v1/auth/oidc/device"
 _RETRY_HINT: Final = "molecule login --oidc"
 _SLOW_DOWN_MS: Final = 5_000
 _INTERVAL_MS_MIN: Final = 1_000
@@ -19,12 +19,10 @@ def sign_in(
     cluster: ClusterClient, *, sleep: Callable[[float], None] = time.sleep
 ) -> Mapping[str, Any]:
     """Print the provider's URL, wait until the user has signed in there, and return the session."""
-    started = cluster.request(ApiRequest(_ACTION, "POST", _PATH)).value
+    started = cluster.request(routes.START_DEVICE_LOGIN.request(_ACTION)).value
     output.print_status(f"open {started['url']}")
     output.print_status(f"and confirm the code {started['user_code']}")
-    poll = ApiRequest(
-        _ACTION, "POST", f"{_PATH}/token", body={"device_code": started["device_code"]}
-    )
+    poll = routes.POLL_DEVICE_LOGIN.request(_ACTION, body={"device_code": started["device_code"]})
     left_ms, interval_ms = started["expires_in_ms"], max(started["interval_ms"], _INTERVAL_MS_MIN)
     while left_ms > 0:
         sleep(interval_ms / 1000)

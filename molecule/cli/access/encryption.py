@@ -4,11 +4,11 @@ from typing import Annotated
 
 from cyclopts import App, Parameter
 
-from molecule.cli.access.environment import EnvironmentName, environment_path
+from molecule.cli.access.environment import EnvironmentName
 from molecule.cli.client import options, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 
 app = App(name="encryption", help="Encrypt an environment's data on disk.")
 
@@ -16,8 +16,8 @@ app = App(name="encryption", help="Encrypt an environment's data on disk.")
 @app.command
 def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
     """Show whether an environment's data is encrypted on disk."""
-    path = f"{environment_path(environment)}/encryption"
-    shared.request_and_print(ApiRequest(f"show the encryption of {environment}", "GET", path))
+    call = routes.GET_ENCRYPTION.request(f"show the encryption of {environment}", environment)
+    shared.request_and_print(call)
 
 
 @app.command
@@ -33,10 +33,8 @@ def enable(
         "Without the master key, the data cannot be read. Enable encryption?",
         assume_yes=yes,
     )
-    path = f"{environment_path(environment)}/encryption"
-    with shared.cluster() as cluster:
-        request = ApiRequest(f"enable encryption for {environment}", "PUT", path)
-        enabled = cluster.request(request).value
+    request = routes.ENABLE_ENCRYPTION.request(f"enable encryption for {environment}", environment)
+    enabled = shared.request(request)
     output.show(enabled, form=shared.output)
     if unconfirmed := enabled["unconfirmed_voters"]:
         raise Failure(

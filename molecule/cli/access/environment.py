@@ -1,13 +1,13 @@
 """The `molecule environment` commands: inspect environments and set their policies."""
 
 from typing import Annotated, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions
+from molecule.client import routes
 
 app = App(name="environment", help="Inspect environments and set their policies.")
 
@@ -26,30 +26,22 @@ _COLUMNS: Final = ("environment", "processes", "usage", "promotion_rule", "appli
 EnvironmentName = Annotated[str, Parameter(help="Name of the environment.")]
 
 
-def environment_path(environment: str) -> str:
-    """Return the REST path of an environment, under which its policies are served."""
-    return f"/api/v1/environments/{quote(environment, safe='')}"
-
-
 @app.command(name="list")
 def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """List the environments."""
-    request = ApiRequest("list environments", "GET", "/api/v1/environments", query=page.query())
+    request = routes.LIST_ENVIRONMENTS.request("list environments", query=page.query())
     shared.request_and_print(request, columns=_COLUMNS)
 
 
 @app.command
 def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
     """Show an environment's usage, quotas and promotion rule."""
-    print_environment(
-        ApiRequest(f"show {environment}", "GET", environment_path(environment)), shared
-    )
+    print_environment(routes.GET_ENVIRONMENT.request(f"show {environment}", environment), shared)
 
 
 def print_environment(request: ApiRequest, shared: CommonOptions) -> None:
     """Send a request that returns an environment, and print its usage against its quotas."""
-    with shared.cluster() as cluster:
-        view = dict(cluster.request(request).value)
+    view = dict(shared.request(request))
     if shared.output == "table":
         usage, quota, per_ms = view.pop("usage"), view.pop("quota"), view.pop("rate_per_ms")
         for name, amount in usage.items():

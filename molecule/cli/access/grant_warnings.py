@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from molecule.cli.access.environment import environment_path
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
+from molecule.client import routes
 
 
 def print_warnings(
@@ -16,7 +16,7 @@ def print_warnings(
         output.print_status(f"warning: {warning}")
     for name in sorted({name for name in environments if "*" not in name}):
         try:
-            cluster.request(ApiRequest(f"show {name}", "GET", environment_path(name)))
+            cluster.request(routes.GET_ENVIRONMENT.request(f"show {name}", name))
         except Failure as failure:  # The grant has succeeded, so a failed lookup is not an error.
             if failure.problem == "not_found":
                 output.print_status(

@@ -12,13 +12,13 @@ from cyclopts import Parameter
 from molecule.cli.access import device_login, login_files
 from molecule.cli.access.password_input import read_password
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
-from molecule.client import context_file
+from molecule.client import context_file, routes
 from molecule.client.context_file import TOKEN_VARIABLE, Context
 
-WHO_AM_I: Final = ApiRequest("identify the caller", "GET", "/api/v1/auth/whoami")
+WHO_AM_I: Final = routes.GET_CALLER.request("identify the caller")
 
 
 def login(
@@ -68,7 +68,7 @@ def logout(*, shared: CommonOptions = SHARED) -> None:
         with ClusterClient(
             replace(context, bearer=context.stored_token()), reason=shared.reason
         ) as cluster:
-            cluster.request(ApiRequest("sign out", "POST", "/api/v1/auth/logout"))
+            cluster.request(routes.LOG_OUT.request("sign out"))
     except Failure as failure:
         if failure.problem != "unauthenticated":
             failure.then = "the session was deleted from this machine, but stays valid until it "
@@ -82,8 +82,7 @@ def logout(*, shared: CommonOptions = SHARED) -> None:
 
 def whoami(*, shared: CommonOptions = SHARED) -> None:
     """Show the identity and roles with which commands run."""
-    with shared.cluster() as cluster:
-        caller = cluster.request(WHO_AM_I).value
+    caller = shared.request(WHO_AM_I)
     caller.pop("csrf_token", None)
     output.show(caller, form=shared.output)
 
@@ -122,7 +121,7 @@ def _sign_in_with_password(cluster: ClusterClient, user: str) -> Mapping[str, An
     body = {"user": user, "password": read_password("password"), "cookie": False}
     try:
         session: Mapping[str, Any] = cluster.request(
-            ApiRequest(f"sign in as {user}", "POST", "/api/v1/auth/login", body=body)
+            routes.LOG_IN.request(f"sign in as {user}", body=body)
         ).value
     except Failure as failure:
         if failure.problem == "unauthenticated":

@@ -5,9 +5,9 @@ from typing import Annotated, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.access.environment import EnvironmentName, environment_path
-from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.access.environment import EnvironmentName
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 
 app = App(name="outbound", help="Restrict the hosts, ports and files that an environment may use.")
 
@@ -44,14 +44,10 @@ class Entries:
 _NO_ENTRIES: Final = Entries()
 
 
-def _path(environment: str) -> str:
-    return f"{environment_path(environment)}/outbound"
-
-
 @app.command
 def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
     """Show an environment's allow list."""
-    shared.request_and_print(ApiRequest("show the allow list", "GET", _path(environment)))
+    shared.request_and_print(routes.GET_ALLOW_LIST.request("show the allow list", environment))
 
 
 @app.command(name="set")
@@ -59,9 +55,8 @@ def set_(
     environment: EnvironmentName, *, entries: Entries = _NO_ENTRIES, shared: CommonOptions = SHARED
 ) -> None:
     """Replace an environment's allow list. Everything that is not listed is refused."""
-    shared.request_and_print(
-        ApiRequest("set the allow list", "PUT", _path(environment), body=asdict(entries))
-    )
+    call = routes.SET_ALLOW_LIST.request("set the allow list", environment, body=asdict(entries))
+    shared.request_and_print(call)
 
 
 @app.command
@@ -69,13 +64,12 @@ def allow(
     environment: EnvironmentName, *, entries: Entries = _NO_ENTRIES, shared: CommonOptions = SHARED
 ) -> None:
     """Add entries to an environment's allow list."""
-    path = f"{_path(environment)}/allow"
     shared.request_and_print(
-        ApiRequest("extend the allow list", "POST", path, body=asdict(entries))
+        routes.EXTEND_ALLOW_LIST.request("extend the allow list", environment, body=asdict(entries))
     )
 
 
 @app.command
 def clear(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
     """Remove an environment's allow list, so that everything is allowed."""
-    shared.request_and_print(ApiRequest("clear the allow list", "DELETE", _path(environment)))
+    shared.request_and_print(routes.CLEAR_ALLOW_LIST.request("clear the allow list", environment))

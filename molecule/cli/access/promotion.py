@@ -2,17 +2,17 @@
 
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="promotion", help="Review, approve and reject requested deployments.")
 
-_PATH: Final = "/api/v1/promotions"
 _COLUMNS: Final = ("id", "environment", "requested_at_ms", "action", "changes", "author", "reason")
 _Promotion = Annotated[str, Parameter(help="ID of the promotion.")]
 _Environment = Annotated[str, Parameter(help="Show only this environment.")]
@@ -31,8 +31,7 @@ def list_(
 ) -> None:
     """List the requests that wait for approval."""
     query = non_empty(environment=environment, all="true" * all_) | page.query()
-    with shared.cluster() as cluster:
-        result = cluster.request(ApiRequest("list promotions", "GET", _PATH, query=query)).value
+    result = shared.request(routes.LIST_PROMOTIONS.request("list promotions", query=query))
     _print_page(result, shared, (*_COLUMNS, "status"))
 
 
@@ -48,7 +47,7 @@ def approve(promotion: _Promotion, *, reason: _Reason = "", shared: CommonOption
     """Approve another user's request, deploy it, and print its diff."""
     with shared.cluster() as cluster:
         diff = _fetch(cluster, promotion)["diff"] if shared.output == "table" else ""
-        result = _decide(cluster, "approve", promotion, reason)
+        result = _decide(cluster, routes.APPROVE_PROMOTION, promotion, reason)
     _print_change({**result, "diff": diff} if diff else result, shared)
 
 
@@ -56,7 +55,7 @@ def approve(promotion: _Promotion, *, reason: _Reason = "", shared: CommonOption
 def reject(promotion: _Promotion, *, reason: _Reason = "", shared: CommonOptions = SHARED) -> None:
     """Reject a request."""
     with shared.cluster() as cluster:
-        _print_change(_decide(cluster, "reject", promotion, reason), shared)
+        _print_change(_decide(cluster, routes.REJECT_PROMOTION, promotion, reason), shared)
 
 
 @app.command
@@ -65,7 +64,7 @@ def withdraw(
 ) -> None:
     """Withdraw your own request."""
     with shared.cluster() as cluster:
-        _print_change(_decide(cluster, "withdraw", promotion, reason), shared)
+        _print_change(_decide(cluster, routes.WITHDRAW_PROMOTION, promotion, reason), shared)
 
 
 def history(
@@ -78,7 +77,7 @@ def history(
 ) -> None:
     """Show who deployed what, who approved it, and why."""
     query = non_empty(environment=environment, process=process) | page.query()
-    request = ApiRequest("list deployments", "GET", "/api/v1/deployments", query=query)
+    request = routes.LIST_DEPLOYMENTS.request("list deployments", query=query)
     with shared.cluster() as cluster:
         result = cluster.request(request).value
         if diff:
@@ -92,19 +91,15 @@ def history(
 
 
 def _fetch(cluster: ClusterClient, promotion: str) -> dict[str, Any]:
-    path = f"{_PATH}/{quote(promotion, safe='')}"
-    request = ApiRequest(f"show promotion {promotion}", "GET", path, query={"fresh": "true"})
+    request = routes.GET_PROMOTION.request(
+        f"show promotion {promotion}", promotion, query={"fresh": "true"}
+    )
     return dict(cluster.request(request).value)
 
 
-def _decide(cluster: ClusterClient, verb: str, promotion: str, reason: str) -> dict[str, Any]:
-    request = ApiRequest(
-        f"{verb} promotion {promotion}",
-        "POST",
-        f"{_PATH}/{quote(promotion, safe='')}/{verb}",
-        body=non_empty(reason=reason),
-        is_repeatable=False,
-        wait_s=REPOSITORY_TIMEOUT_S,
+def _decide(cluster: ClusterClient, route: Route, promotion: str, reason: str) -> dict[str, Any]:
+    request = route.request(
+        f"{route.verb} promotion {promotion}", promotion, body=non_empty(reason=reason)
     )
     return dict(cluster.request(request).value)
 

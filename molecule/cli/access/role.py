@@ -3,22 +3,20 @@
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.access.grant_warnings import print_warnings
 from molecule.cli.client import input_documents, options, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings, did_you_mean
 
 app = App(name="role", help="Manage roles, and grant them to users and groups.")
 
-_DEFINITIONS: Final = "/api/v1/role-definitions"
 _SECTIONS: Final = ("roles", "grants")
 _Name = Annotated[str, Parameter(help="Name of the role.")]
 _Subject = Annotated[str, Parameter(help="user:NAME, group:NAME, token:NAME or certificate:NAME.")]
@@ -30,14 +28,14 @@ _Yes = Annotated[bool, Parameter(help="Skip the confirmation prompt.")]
 @app.command(name="list")
 def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """List the built-in and custom roles."""
-    request = ApiRequest("list roles", "GET", "/api/v1/roles", query=page.query())
+    request = routes.LIST_ROLES.request("list roles", query=page.query())
     shared.request_and_print(request, columns=("name", "built_in", "description"))
 
 
 @app.command
 def show(name: _Name, *, shared: CommonOptions = SHARED) -> None:
     """Show a role and every permission that it allows."""
-    shared.request_and_print(ApiRequest(f"show the role {name}", "GET", _path(name)))
+    shared.request_and_print(routes.GET_ROLE.request(f"show the role {name}", name))
 
 
 @app.command
@@ -54,15 +52,14 @@ def create(
     """Create a custom role."""
     permissions = [part.strip() for value in permission for part in value.split(",")]
     body = {"permissions": permissions, "description": description}
-    shared.request_and_print(ApiRequest(f"create the role {name}", "PUT", _path(name), body=body))
+    shared.request_and_print(routes.PUT_ROLE.request(f"create the role {name}", name, body=body))
 
 
 @app.command
 def delete(name: _Name, *, yes: _Yes = False, shared: CommonOptions = SHARED) -> None:
     """Delete a custom role that has no grants."""
     options.confirm(f"Delete the role {name}?", assume_yes=yes)
-    request = ApiRequest(f"delete the role {name}", "DELETE", _path(name), is_repeatable=False)
-    shared.request_and_print(request)
+    shared.request_and_print(routes.DELETE_ROLE.request(f"delete the role {name}", name))
 
 
 @app.command
@@ -77,7 +74,7 @@ def grant(
     """Grant a role to a user, group, token or certificate."""
     body = {"role": role, "subject": subject, "environment": environment, "process": process}
     with shared.cluster() as cluster:
-        request = ApiRequest(f"grant {role}", "POST", "/api/v1/grants", body=body)
+        request = routes.GRANT_ROLE.request(f"grant {role}", body=body)
         granted = cluster.request(request).value
         print_warnings(cluster, [environment], granted.pop("warnings", ()))
     output.show(granted, form=shared.output)
@@ -94,11 +91,7 @@ def revoke(
 ) -> None:
     """Revoke a grant. Pass the environment and process with which it was granted."""
     body = {"role": role, "subject": subject, "environment": environment, "process": process}
-    shared.request_and_print(
-        ApiRequest(
-            f"revoke {role}", "POST", "/api/v1/grants/revoke", body=body, is_repeatable=False
-        )
-    )
+    shared.request_and_print(routes.REVOKE_GRANT.request(f"revoke {role}", body=body))
 
 
 @app.command
@@ -111,18 +104,14 @@ def grants(
 ) -> None:
     """List the grants."""
     query = non_empty(subject=subject, role=role) | page.query()
-    shared.request_and_print(
-        ApiRequest("list grants", "GET", "/api/v1/grants", query=query),
-        columns=("subject", "role", "environment", "process"),
-    )
+    call = routes.LIST_GRANTS.request("list grants", query=query)
+    shared.request_and_print(call, columns=("subject", "role", "environment", "process"))
 
 
 @app.command
 def export(*, shared: CommonOptions = SHARED) -> None:
     """Print the custom roles and the grants as a file for `molecule role apply`."""
-    with shared.cluster() as cluster:
-        request = ApiRequest("export roles", "GET", _DEFINITIONS, query={"fresh": "true"})
-        exported = cluster.request(request).value
+    exported = shared.request(routes.EXPORT_ROLES.request("export roles", query={"fresh": "true"}))
     output.show(exported, form="json" if shared.output == "json" else "yaml")
 
 
@@ -148,7 +137,7 @@ def apply(
     """Create or update the custom roles and grants in a file."""
     body = {**_read_definitions(file), "plan": plan, "prune": prune}
     with shared.cluster() as cluster:
-        changes = cluster.request(ApiRequest("apply roles", "POST", _DEFINITIONS, body=body)).value
+        changes = cluster.request(routes.APPLY_ROLES.request("apply roles", body=body)).value
         environments = (item["environment"] for item in changes["added_grants"])
         print_warnings(cluster, environments, changes.get("warnings", ()))
     lines = list(_describe(changes))
@@ -188,7 +177,3 @@ def _describe(changes: Mapping[str, Any]) -> Iterator[str]:
         for item in changes[field]:
             scope = f"{item['environment']}/{item['process']}"
             yield f"{sign} grant {item['role']} to {item['subject']} for {scope}"
-
-
-def _path(name: str) -> str:
-    return f"/api/v1/roles/{quote(name, safe='')}"

@@ -1,16 +1,14 @@
 """The `molecule session` commands: list and revoke sign-ins."""
 
 from typing import Annotated, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
 
 app = App(name="session", help="List and revoke the sessions of signed-in users.")
 
-_PATH: Final = "/api/v1/sessions"
 _COLUMNS: Final = ("session", "user", "provider", "address", "created_at_ms", "expires_at_ms")
 
 
@@ -22,7 +20,7 @@ def list_(
     shared: CommonOptions = SHARED,
 ) -> None:
     """List the sessions of browsers and of `molecule login`."""
-    call = ApiRequest("list sessions", "GET", _PATH, query=page.query() | non_empty(user=user))
+    call = routes.LIST_SESSIONS.request("list sessions", query=page.query() | non_empty(user=user))
     shared.request_and_print(call, columns=_COLUMNS)
 
 
@@ -31,7 +29,5 @@ def revoke(
     session: Annotated[str, Parameter(help="Id of the session.")], *, shared: CommonOptions = SHARED
 ) -> None:
     """End a session. Every node refuses it within two seconds."""
-    path = f"{_PATH}/{quote(session, safe='')}"
-    shared.request_and_print(
-        ApiRequest(f"revoke the session {session}", "DELETE", path, is_repeatable=False)
-    )
+    call = routes.REVOKE_SESSION.request(f"revoke the session {session}", session)
+    shared.request_and_print(call)

@@ -6,10 +6,11 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 from pydantic import ByteSize, TypeAdapter, ValidationError
 
-from molecule.cli.access.environment import EnvironmentName, environment_path, print_environment
-from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.access.environment import EnvironmentName, print_environment
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty, parse_duration_ms
+from molecule.client import routes
+from molecule.client.routes import Route
 
 _LIMITS: Final = ("running", "backlog", "rate", "storage_bytes")
 _CONDITIONS: Final = ("approval", "tests", "lint", "owner")
@@ -31,9 +32,8 @@ def quota(
     body: dict[str, Any] = {"running": running, "backlog": backlog}
     body |= _parse_rate(rate) if rate else {}
     body |= {"storage_bytes": _parse_size(storage)} if storage else {}
-    _update(
-        environment, "quota", dict.fromkeys(_LIMITS * clear, 0), body, reason=reason, shared=shared
-    )
+    cleared = dict.fromkeys(_LIMITS * clear, 0)
+    _update(environment, routes.SET_QUOTA, cleared, body, reason=reason, shared=shared)
 
 
 def promotion(
@@ -59,12 +59,12 @@ def promotion(
     """Change the conditions for deploying to an environment."""
     body = {"approval": approval, "tests": tests, "lint": lint, "owner": owner}
     cleared = dict.fromkeys(_CONDITIONS * clear, False)
-    _update(environment, "promotion-rule", cleared, body, reason=reason, shared=shared)
+    _update(environment, routes.SET_PROMOTION_RULE, cleared, body, reason=reason, shared=shared)
 
 
 def _update(
     environment: str,
-    policy: str,
+    route: Route,
     cleared: Mapping[str, Any],
     options: Mapping[str, Any],
     *,
@@ -73,12 +73,11 @@ def _update(
 ) -> None:
     """Send the options that were given, or only show the environment if there are none."""
     body = {**cleared, **{name: value for name, value in options.items() if value is not None}}
-    path = environment_path(environment)
-    request = ApiRequest(f"show {environment}", "GET", path)
+    request = routes.GET_ENVIRONMENT.request(f"show {environment}", environment)
     if body:
-        action = f"set the {policy.replace('-', ' ')} of {environment}"
+        action = f"set the {route.verb.replace('-', ' ')} of {environment}"
         body |= non_empty(reason=reason)
-        request = ApiRequest(action, "POST", f"{path}/{policy}", body=body)
+        request = route.request(action, environment, body=body)
     print_environment(request, shared)
 
 

@@ -1,17 +1,15 @@
 """The `molecule token` commands: manage API tokens."""
 
 from typing import Annotated, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import options, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions
+from molecule.client import routes
 
 app = App(name="token", help="Create, list and revoke API tokens.")
 
-_PATH: Final = "/api/v1/tokens"
 _COLUMNS: Final = ("name", "state", "role", "environment", "process", "created_by", "expires_at_ms")
 _Name = Annotated[str, Parameter(help="Name of the token.")]
 
@@ -34,9 +32,7 @@ def create(
         "process": process,
         "lifetime_ms": options.parse_duration_ms(expires, "--expires"),
     }
-    shared.request_and_print(
-        ApiRequest(f"create the token {name}", "POST", _PATH, body=body, is_repeatable=False)
-    )
+    shared.request_and_print(routes.CREATE_TOKEN.request(f"create the token {name}", body=body))
     if shared.output == "table":
         output.print_status("store the token: it is not shown again. Use it as MOLECULE_TOKEN.")
 
@@ -44,14 +40,11 @@ def create(
 @app.command(name="list")
 def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """List API tokens. Their secrets are never shown."""
-    call = ApiRequest("list tokens", "GET", _PATH, query=page.query())
+    call = routes.LIST_TOKENS.request("list tokens", query=page.query())
     shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
 def revoke(name: _Name, *, shared: CommonOptions = SHARED) -> None:
     """Revoke an API token. Every node refuses it within two seconds."""
-    path = f"{_PATH}/{quote(name, safe='')}"
-    shared.request_and_print(
-        ApiRequest(f"revoke the token {name}", "DELETE", path, is_repeatable=False)
-    )
+    shared.request_and_print(routes.REVOKE_TOKEN.request(f"revoke the token {name}", name))

@@ -1,7 +1,6 @@
 """The `molecule user` commands: manage local users."""
 
-from typing import Annotated, Final
-from urllib.parse import quote
+from typing import Annotated
 
 from cyclopts import App, Parameter
 
@@ -9,13 +8,12 @@ from molecule.cli.access.grant_warnings import print_warnings
 from molecule.cli.access.login import WHO_AM_I
 from molecule.cli.access.password_input import read_new_password, read_password
 from molecule.cli.client import options, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions
+from molecule.client import routes
 
 app = App(name="user", help="Manage local users and their passwords.")
 
-_PATH: Final = "/api/v1/users"
 _Name = Annotated[str, Parameter(help="Name of the user.")]
 
 
@@ -31,7 +29,7 @@ def create(
     """Create a user. The password comes from a prompt or from standard input."""
     body = {"name": name, "role": role, "environment": environment, "process": process}
     body["password"] = read_new_password()
-    request = ApiRequest(f"create the user {name}", "POST", _PATH, body=body, is_repeatable=False)
+    request = routes.CREATE_USER.request(f"create the user {name}", body=body)
     with shared.cluster() as cluster:
         created = cluster.request(request).value
         print_warnings(cluster, [environment])
@@ -41,14 +39,14 @@ def create(
 @app.command(name="list")
 def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """List local users."""
-    call = ApiRequest("list users", "GET", _PATH, query=page.query())
+    call = routes.LIST_USERS.request("list users", query=page.query())
     shared.request_and_print(call, columns=("user", "state", "created_at_ms"))
 
 
 @app.command
 def show(name: _Name, *, shared: CommonOptions = SHARED) -> None:
     """Show a user and their roles."""
-    shared.request_and_print(ApiRequest(f"show the user {name}", "GET", _path(name)))
+    shared.request_and_print(routes.GET_USER.request(f"show the user {name}", name))
 
 
 @app.command
@@ -73,8 +71,7 @@ def passwd(
         user = caller["name"] if name is None else name
         body = {"current_password": read_password("current password")} if is_own else {}
         body["password"] = read_new_password()
-        path = f"{_path(user)}/password"
-        call = ApiRequest("change the password", "PUT", path, body=body, is_repeatable=False)
+        call = routes.SET_PASSWORD.request("change the password", user, body=body)
         output.show(cluster.request(call).value, form=shared.output)
     if is_own:
         output.print_status(f"your sessions have ended; sign in with: molecule login {user}")
@@ -83,13 +80,13 @@ def passwd(
 @app.command
 def disable(name: _Name, *, shared: CommonOptions = SHARED) -> None:
     """Refuse a user's sign-ins, and end their sessions and API tokens."""
-    shared.request_and_print(ApiRequest(f"disable {name}", "POST", f"{_path(name)}/disable"))
+    shared.request_and_print(routes.DISABLE_USER.request(f"disable {name}", name))
 
 
 @app.command
 def enable(name: _Name, *, shared: CommonOptions = SHARED) -> None:
     """Let a disabled user sign in again."""
-    shared.request_and_print(ApiRequest(f"enable {name}", "POST", f"{_path(name)}/enable"))
+    shared.request_and_print(routes.ENABLE_USER.request(f"enable {name}", name))
 
 
 @app.command
@@ -101,10 +98,4 @@ def delete(
 ) -> None:
     """Delete a user with their sessions, API tokens and grants."""
     options.confirm(f"Delete the user {name} with their tokens and grants?", assume_yes=yes)
-    shared.request_and_print(
-        ApiRequest(f"delete {name}", "DELETE", _path(name), is_repeatable=False)
-    )
-
-
-def _path(name: str) -> str:
-    return f"{_PATH}/{quote(name, safe='')}"
+    shared.request_and_print(routes.DELETE_USER.request(f"delete {name}", name))

@@ -8,9 +8,9 @@ from cyclopts import Parameter
 
 from molecule.cli.authoring import plan_output, required_tests, undeploy
 from molecule.cli.client import output, repository_files
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
+from molecule.client import routes
 
 _FOLDERS: Final = ("processes", "connections", "connectors", "tables", "functions", "schemas")
 _COLUMNS: Final = ("process", "version", "trigger")
@@ -60,19 +60,17 @@ def apply(
 ) -> int:
     """Deploy the processes in a folder to one environment."""
     files = collect_files(file, environment)
-    call = ApiRequest(
+    route = routes.PLAN_APPLY if plan else routes.APPLY
+    call = route.request(
         f"{'plan to ' if plan else ''}apply {file} to {environment}",
-        "POST",
-        f"/api/v1/apply{'/plan' if plan else ''}",
         query=non_empty(
             environment=environment, settings_only="true" * settings_only, prune="true" * prune
         ),
         body={"files": files},
-        wait_s=REPOSITORY_TIMEOUT_S,
     )
     with shared.cluster() as cluster:
         if prune and not plan:
-            plan_call = replace(call, path="/api/v1/apply/plan")
+            plan_call = replace(call, path=routes.PLAN_APPLY.path())
             deleted = required_tests.deploy(cluster, plan_call, file)["deleted"]
             if deleted:
                 output.print_status(undeploy.describe(deleted))

@@ -9,9 +9,10 @@ import orjson
 from cyclopts import Parameter
 
 from molecule.cli.client import input_documents, output, version_lookup
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty, parse_duration_ms
+from molecule.client import routes
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
@@ -105,10 +106,9 @@ def dry_run(
 def _run(
     cluster: ClusterClient, process: str, body: Mapping[str, Any], *, wait_ms: int
 ) -> dict[str, Any]:
-    call = ApiRequest(
+    call = routes.DRY_RUN.request(
         f"dry-run {process}",
-        "POST",
-        f"{version_lookup.PATH}/{process}/dry-run",
+        process,
         query={"wait": f"{wait_ms}ms"},
         body=body,
         wait_s=wait_ms / 1_000,

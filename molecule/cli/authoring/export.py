@@ -11,9 +11,9 @@ from cyclopts import Parameter
 
 from molecule.cli.authoring.apply import collect_files
 from molecule.cli.client import output
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 
 
 def export(
@@ -30,19 +30,15 @@ def export(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Export an environment's active processes and settings to a folder."""
-    path = f"/api/v1/environments/{environment}/files"
-    export_request = ApiRequest(
-        f"export {environment}", "GET", path, query={"fresh": "true"}, wait_s=REPOSITORY_TIMEOUT_S
+    export_request = routes.EXPORT_ENVIRONMENT.request(
+        f"export {environment}", environment, query={"fresh": "true"}
     )
     with shared.cluster() as cluster:
         files: dict[str, str] = cluster.request(export_request).value["files"]
-        plan_request = ApiRequest(
+        plan_request = routes.PLAN_APPLY.request(
             f"check the export of {environment}",
-            "POST",
-            "/api/v1/apply/plan",
             query={"environment": environment},
             body={"files": files},
-            wait_s=REPOSITORY_TIMEOUT_S,
         )
         plan = cluster.request(plan_request).value
     if plan["changes"]:

@@ -6,9 +6,9 @@ from typing import Annotated
 from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files, version_lookup
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition.authoring.mermaid import flowchart
@@ -80,8 +80,8 @@ def _deployed_files(process: str, environment: str, shared: CommonOptions) -> di
     with shared.cluster() as cluster:
         description = version_lookup.fetch_process(cluster, process)
         version = version_lookup.resolve_version(description, environment)
-        path = f"{version_lookup.PATH}/{process}/versions/{version}"
-        sources = cluster.request(ApiRequest(f"graph {process}", "GET", path)).value
+        call = routes.GET_VERSION.request(f"graph {process}", process, version)
+        sources = cluster.request(call).value
     return {name: text.encode() for name, text in sources["files"].items()}
 
 

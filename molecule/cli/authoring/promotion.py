@@ -12,8 +12,9 @@ from cyclopts import Parameter
 from molecule.cli.authoring import required_tests
 from molecule.cli.authoring.apply import announce_rollout
 from molecule.cli.client import output, version_lookup
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
+from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+from molecule.client import routes
 
 _Process = Annotated[str, Parameter(help="Name of the process.")]
 _Repository = Annotated[
@@ -50,7 +51,8 @@ def promote(
     """Activate in one environment the exact version that is active in another."""
     body = {"from_environment": from_, "environment": to}
     body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
-    _activate(f"promote {process} from {from_} to {to}", f"{process}/promote", body, file, shared)
+    call = routes.PROMOTE.request(f"promote {process} from {from_} to {to}", process, body=body)
+    _activate(call, file, shared)
 
 
 def rollback(
@@ -78,20 +80,10 @@ def rollback(
     body = non_empty(
         environment=environment, version=version_lookup.validate_prefix(to), reason=reason
     )
-    _activate(f"roll back {process}", f"{process}/rollback", body, file, shared)
+    _activate(routes.ROLL_BACK.request(f"roll back {process}", process, body=body), file, shared)
 
 
-def _activate(
-    action: str, path: str, body: dict[str, str], folder: Path, shared: CommonOptions
-) -> None:
-    call = ApiRequest(
-        action,
-        "POST",
-        f"{version_lookup.PATH}/{path}",
-        body=body,
-        is_repeatable=False,
-        wait_s=REPOSITORY_TIMEOUT_S,
-    )
+def _activate(call: ApiRequest, folder: Path, shared: CommonOptions) -> None:
     with shared.cluster() as cluster:
         result = required_tests.deploy(cluster, call, folder)
     hidden = ("rolls_out",) if shared.output == "table" else ()

@@ -1,15 +1,14 @@
 """The `molecule process delete` command, and the deletion plan that `apply --prune` shares."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Annotated, Any
 
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import ExitCode
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
+from molecule.client import routes
 
 
 def delete(
@@ -28,13 +27,8 @@ def delete(
     shared: CommonOptions = SHARED,
 ) -> int:
     """Undeploy a process from an environment."""
-    path = f"/api/v1/processes/{process}"
-    request = ApiRequest(
-        f"delete {process}",
-        "GET",
-        f"{path}/delete-plan",
-        query=non_empty(environment=environment),
-        wait_s=REPOSITORY_TIMEOUT_S,
+    request = routes.PLAN_DELETE_PROCESS.request(
+        f"delete {process}", process, query=non_empty(environment=environment)
     )
     with shared.cluster() as cluster:
         result = cluster.request(request).value
@@ -45,9 +39,8 @@ def delete(
             output.print_status(describe([result]))
             confirm(f"Delete {process} from {environment}?", assume_yes=yes)
             query = non_empty(environment=environment, reason=reason)
-            result = cluster.request(
-                replace(request, method="DELETE", path=path, query=query)
-            ).value
+            request = routes.DELETE_PROCESS.request(request.action, process, query=query)
+            result = cluster.request(request).value
             output.print_status(f"deleted {process} from {environment}")
         elif shared.output == "table":
             print(describe([result]))

@@ -12,9 +12,10 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files, version_lookup
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 from molecule.model.encoding import unified_diff
 
 _STEP_COLUMNS: Final = ("change", "step", "type", "effect", "connection")
@@ -92,10 +93,8 @@ def _stored_side(
         process_view["process"],
         version_lookup.resolve_version(process_view, reference),
     )
-    path = f"{version_lookup.PATH}/{process}/versions/{version}"
-    stored = cluster.request(
-        ApiRequest(f"fetch version {reference} of {process}", "GET", path)
-    ).value
+    call = routes.GET_VERSION.request(f"fetch version {reference} of {process}", process, version)
+    stored = cluster.request(call).value
     is_environment = any(entry["environment"] == reference for entry in process_view["deployments"])
     name = reference if is_environment else version[: output.SHORT_VERSION_LENGTH]
     return DiffSide(

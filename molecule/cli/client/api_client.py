@@ -6,22 +6,21 @@ A request whose outcome is unknown ends the command with exit code 3.
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
+from urllib.parse import unquote
 
 import httpx2
 
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_problem
-from molecule.client import errors
+from molecule.client import errors, routes
 from molecule.client.context_file import DEFAULT_CONTEXT_PATH, Context
 from molecule.client.failover import ApiRequest, ApiResponse
 from molecule.client.generated_keys import KEYS
 from molecule.client.transport import CONNECT_TIMEOUT_S, default_headers, send
 from molecule.model.hybrid import site_header
 
-__all__ = ["REPOSITORY_TIMEOUT_S", "ApiRequest", "ApiResponse", "ClusterClient"]
+__all__ = ["ApiRequest", "ApiResponse", "ClusterClient"]
 
-REPOSITORY_TIMEOUT_S: Final = 60.0
-"""Extra timeout for requests in which a worker must read every file of a process repository."""
 _INCONCLUSIVE_STATUSES: Final = frozenset({404, 410, 429, 503, 507})
 """HTTP statuses of a retry that do not prove that an earlier attempt had no effect. That attempt
 may have finished, or its record may have been purged.
@@ -126,7 +125,7 @@ class ClusterClient:
         """Check that the header reaches a node that knows it. Any other would act on the hub."""
         if self.site is None or url in self._relaying_urls:
             return
-        probe = self._http.get(f"{url}/livez", timeout=CONNECT_TIMEOUT_S)
+        probe = self._http.get(url + routes.LIVENESS_PATH, timeout=CONNECT_TIMEOUT_S)
         if probe.headers.get(site_header.NAME) != self.site:
             raise Failure(
                 f"{call.action}: {url} cannot relay requests to a site",
@@ -196,7 +195,7 @@ def _outcome_unknown(call: ApiRequest, error: errors.ConnectionLost) -> Failure:
 
 def _path_not_served(call: ApiRequest, error: errors.NotServed) -> Failure:
     return Failure(
-        f"{call.action}: the cluster does not serve {call.path}",
+        f"{call.action}: the cluster does not serve {unquote(call.path)}",
         why=(
             f"either a name contains a /, or {error.url} and all other reachable nodes run an "
             "older version"

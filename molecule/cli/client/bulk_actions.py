@@ -14,12 +14,12 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
 from molecule.cli.client.polling import pause
+from molecule.client import routes
 
-PATH: Final = "/api/v1/bulk-actions"
 _POLL_INTERVAL_S: Final = 0.5
 _CONCLUSIVE_CODES: Final = ("not_found", "purged", "invalid_input")
 """Error codes that are a definite answer about the polled resource. Other polling errors may be
@@ -110,7 +110,9 @@ def run_bulk_action(
     if bulk_options.max:
         body["max"] = bulk_options.max
     with shared.cluster() as cluster:
-        plan_request = ApiRequest(f"plan bulk {action}", "POST", PATH, body={**body, "plan": True})
+        plan_request = routes.START_BULK_ACTION.request(
+            f"plan bulk {action}", body={**body, "plan": True}
+        )
         planned = cluster.request(plan_request).value
         if bulk_options.plan:
             _show_plan(planned, shared)
@@ -129,7 +131,7 @@ def run_bulk_action(
         # Limit the action to the confirmed count, oldest first, to exclude items that arrived
         # since.
         body["max"] = planned["items"]
-        call = ApiRequest(f"bulk {action}", "POST", PATH, body={**body, "id": name})
+        call = routes.START_BULK_ACTION.request(f"bulk {action}", body={**body, "id": name})
         progress = cluster.request(call).value
         output.print_status(
             f"started {name} in the background; follow it with: molecule bulk follow {name}"
@@ -165,7 +167,7 @@ def follow_until_done(cluster: ClusterClient, name: str) -> dict[str, Any]:
     """Poll a bulk action, printing its progress, and return its final state."""
     last_remaining = -1
     while True:
-        call = ApiRequest(f"follow {name}", "GET", f"{PATH}/{name}", query={"fresh": "true"})
+        call = routes.GET_BULK_ACTION.request(f"follow {name}", name, query={"fresh": "true"})
         with polling_accepted_work(f"molecule bulk follow {name}"):
             progress: dict[str, Any] = cluster.request(call).value
         if progress["state"] != "running":

@@ -9,7 +9,7 @@ Invariant: probing works with a single reachable node and without a leader.
 import contextlib
 import re
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -18,6 +18,7 @@ import httpx2
 import orjson
 
 from molecule.cli.client.api_client import ClusterClient
+from molecule.client import routes
 
 View = Mapping[str, Any]
 
@@ -27,7 +28,12 @@ WILDCARD_ADDRESSES: Final = ("0.0.0.0:", "[::]:")
 """Prefixes of wildcard listen addresses, which clients cannot connect to."""
 _SAMPLE: Final = re.compile(r"^(\w+)(?:\{(.*)\})? (\S+)")
 _LABEL: Final = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
-NODE_PATHS: Final = ("/readyz", "/metrics", "/api/v1/checkup", "/api/v1/certificates")
+NODE_PATHS: Final = (
+    routes.READINESS_PATH,
+    routes.METRICS_PATH,
+    routes.GET_CHECKUP.path(),
+    routes.LIST_CERTIFICATES.path(),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,13 +122,13 @@ def probe(
 
         nodes = probe_all(cluster.context.urls)
         alive = [node.url for node in nodes if not node.error]
-        cluster_view = _first_response(cluster, alive, "cluster")
+        cluster_view = _first_response(cluster, alive, routes.GET_CLUSTER.path())
         unprobed = _unprobed_nodes(cluster_view, nodes)
         names = {url: name for name, url in unprobed.items()}
         for node in probe_all(list(names)):
             nodes.append(node if node.id else NodeSnapshot(node.url, names[node.url], node.error))
         answers = pool.map(lambda path: _first_response(cluster, alive, path), paths)
-        responses = {path: view for path, view in zip(paths, answers, strict=True) if view}
+        responses = {_key(path): view for path, view in zip(paths, answers, strict=True) if view}
     named = [_with_node_id(node, cluster_view) for node in nodes]
     by_name = sorted(named, key=lambda node: (node.id or "~", node.url))
     return ClusterSnapshot(
@@ -131,11 +137,11 @@ def probe(
 
 
 def fetch_more(
-    cluster: ClusterClient, snapshot: ClusterSnapshot, paths: Sequence[str]
+    cluster: ClusterClient, snapshot: ClusterSnapshot, paths: Iterable[str]
 ) -> dict[str, View]:
-    """Fetch more paths under `/api/v1` from any node that was reachable in the snapshot."""
+    """Fetch more paths from any node that was reachable in the snapshot."""
     alive = [node.url for node in snapshot.nodes if not node.error]
-    return {path: view for path in paths if (view := _first_response(cluster, alive, path))}
+    return {_key(path): view for path in paths if (view := _first_response(cluster, alive, path))}
 
 
 def _unprobed_nodes(cluster_view: View, snapshots: Sequence[NodeSnapshot]) -> dict[str, str]:
@@ -173,25 +179,30 @@ def _probe_node(cluster: ClusterClient, url: str, paths: Sequence[str]) -> NodeS
             if not answers:
                 return NodeSnapshot(url, "", str(error) or type(error).__name__)
             continue
-        if path == "/metrics":
+        if path == routes.METRICS_PATH:
             if status != httpx2.codes.OK:
                 continue  # Probably a proxy's error page.
             metrics = Metrics(content.decode(errors="replace"))
-        elif status == httpx2.codes.OK or path == "/readyz":
-            answers[path.removeprefix("/api/v1/")] = _json(content)
-    return NodeSnapshot(url, str(answers.get("/readyz", {}).get("node", "")), "", answers, metrics)
+        elif status == httpx2.codes.OK or path == routes.READINESS_PATH:
+            answers[_key(path)] = _json(content)
+    node_id = str(answers.get(routes.READINESS_PATH, {}).get("node", ""))
+    return NodeSnapshot(url, node_id, "", answers, metrics)
 
 
 def _first_response(cluster: ClusterClient, urls: Sequence[str], path: str) -> View:
     """Return the first successful response from these nodes, or an empty mapping."""
     for url in urls:
         try:
-            status, content = cluster.get_from_node(url, f"/api/v1/{path}", within_s=_TIMEOUT_S)
+            status, content = cluster.get_from_node(url, path, within_s=_TIMEOUT_S)
         except httpx2.TransportError:
             continue
         if status == httpx2.codes.OK:
             return _json(content)
     return {}
+
+
+def _key(path: str) -> str:
+    return path.removeprefix(routes.PREFIX)
 
 
 def _json(content: bytes) -> View:

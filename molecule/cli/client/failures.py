@@ -5,6 +5,7 @@ Invariant: the exit code is 3 whenever an operation may have taken effect withou
 
 from enum import IntEnum
 from typing import Any, Final
+from urllib.parse import unquote
 
 from molecule.client.errors import ContextError
 from molecule.model.errors import MoleculeError
@@ -72,7 +73,6 @@ _HINTS: Final = {
 }
 """Hints by error code. Other codes get a generic hint derived from the problem's flags."""
 
-_API: Final = "/api/v1/"
 _NOUNS: Final = {
     "executions": "execution",
     "processes": "process",
@@ -133,21 +133,23 @@ def from_problem(
     uses_token_variable: bool = False,
 ) -> Failure:
     """Convert the problem document that a node returned for `path` into a `Failure`."""
+    from molecule.client import routes  # It imports the HTTP library, which `--help` avoids.
+
     findings = problem.get("findings") or ()
     why = "\n".join(_format_finding(finding) for finding in findings) or str(
         problem.get("detail", "")
     )
     is_definite = problem.get("definite", False)
     key = problem.get("idempotency_key")
-    commands = _hint_commands(path)
+    commands = _hint_commands(path.removeprefix(routes.PREFIX))
     hints = _HINTS | _TOKEN_VARIABLE_HINTS if uses_token_variable else dict(_HINTS)
     if "permission" not in problem:
         del hints["forbidden"]  # No permission would help, as with approving one's own request.
     if not commands:
         del hints["not_found"], hints["wrong_state"]
-    if path == f"{_API}cluster/join":
+    if path == routes.JOIN.path():
         hints |= _JOIN_HINTS
-    if path.endswith(("/promote", "/rollback")):
+    if path.rpartition("/")[2] in (routes.PROMOTE.verb, routes.ROLL_BACK.verb):
         hints |= _PROMOTION_HINTS
     advice = hints.get(str(problem.get("code")), "")
     if not is_definite and advice.startswith("nothing was changed"):
@@ -184,7 +186,7 @@ def from_context_error(error: ContextError) -> Failure:
 
 def _hint_commands(path: str) -> dict[str, str]:
     """Return hint placeholders: the commands that list and show the resource at `path`, if any."""
-    first, _, rest = path.removeprefix(_API).partition("/")
+    first, _, rest = path.partition("/")
     noun = _NOUNS.get(first)
     if noun is None:
         return {}
@@ -194,7 +196,7 @@ def _hint_commands(path: str) -> dict[str, str]:
     # A submission: the missing resource is the process.
     if first == "executions" and not rest:
         noun = "process"
-    parts, elsewhere = rest.split("/"), ""
+    parts, elsewhere = [unquote(part) for part in rest.split("/")], ""
     name = parts[-1 if first == "cluster" else 0]
     if first in _IN_ENVIRONMENTS and len(parts) > 1:
         name = f"{parts[1]} --environment {parts[0]}"

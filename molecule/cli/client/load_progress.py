@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from typing import Any, Self
 
 from molecule.cli.client import doctor_finding, output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
+from molecule.client import routes
 from molecule.model.runtime.execution_states import ACTIVE
 
 
 def fetch(cluster: ClusterClient, execution: str) -> Mapping[str, Any] | None:
     """Return an execution's progress, or None if it has no long list or the cluster cannot tell."""
-    path = f"/api/v1/executions/{execution}/progress"
     try:
-        response = cluster.request(ApiRequest(f"show {execution}", "GET", path))
+        response = cluster.request(routes.GET_PROGRESS.request(f"show {execution}", execution))
     except Failure:
         return None  # An older node lacks the route, and the command's own result matters more.
     progress: Mapping[str, Any] | None = response.value.get("progress")

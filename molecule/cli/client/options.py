@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 from cyclopts import Parameter
 
@@ -54,11 +54,14 @@ class CommonOptions:
             site=self.site,
         )
 
+    def request(self, call: ApiRequest) -> Any:
+        """Send a command's only request, and return the body of the response."""
+        with self.cluster() as cluster:
+            return cluster.request(call).value
+
     def request_and_print(self, call: ApiRequest, *, columns: Sequence[str] = ()) -> None:
         """Send a request and print the response, using `columns` for table output."""
-        with self.cluster() as cluster:
-            response = cluster.request(call)
-        output.show(response.value, form=self.output, columns=columns)
+        output.show(self.request(call), form=self.output, columns=columns)
 
 
 @Parameter(name="*")

@@ -5,16 +5,16 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
+from molecule.client import routes
 
-PATH: Final = "/api/v1/processes"
 _HASH_PREFIX: Final = re.compile(r"[0-9a-f]{6,64}")
 
 
 def fetch_process(cluster: ClusterClient, process: str) -> Mapping[str, Any]:
     """Fetch the up-to-date description of a process."""
-    call = ApiRequest(f"show {process}", "GET", f"{PATH}/{process}", query={"fresh": "true"})
+    call = routes.GET_PROCESS.request(f"show {process}", process, query={"fresh": "true"})
     description: Mapping[str, Any] = cluster.request(call).value
     return description
 

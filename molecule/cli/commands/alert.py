@@ -5,13 +5,12 @@ from typing import Annotated, Final, Literal
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
+from molecule.client import routes
 
 app = App(name="alert", help="List, acknowledge, silence and test alerts.")
 
-_PATH: Final = "/api/v1/alerts"
 COLUMNS: Final = ("id", "name", "severity", "state", "began_at_ms", "text", "acknowledged")
 _SILENCES: Final = ("id", "name", "labels", "until_ms", "actor", "reason")
 Name = Annotated[
@@ -34,8 +33,7 @@ def list_(
 ) -> None:
     """List firing alerts, with `page` severity first, and active silences."""
     query = {"all": "true"} if all_ else {}
-    with shared.cluster() as cluster:
-        response = cluster.request(ApiRequest("list alerts", "GET", _PATH, query=query)).value
+    response = shared.request(routes.LIST_ALERTS.request("list alerts", query=query))
     output.show(response, form=shared.output, columns=COLUMNS)
     if shared.output == "table" and response["silences"]:
         print("\nsilences:")
@@ -46,7 +44,7 @@ def list_(
 def show(alert: Name, *, shared: CommonOptions = SHARED) -> None:
     """Show an alert: what it means, what to do first, and its runbook."""
     with shared.cluster() as cluster:
-        view = cluster.request(ApiRequest(f"show {alert}", "GET", f"{_PATH}/{alert}")).value
+        view = cluster.request(routes.GET_ALERT.request(f"show {alert}", alert)).value
         if view.get("runbook", "").startswith("/"):
             view["runbook"] = cluster.context.urls[0] + view["runbook"]
     output.show(view, form=shared.output)
@@ -56,9 +54,8 @@ def show(alert: Name, *, shared: CommonOptions = SHARED) -> None:
 def acknowledge(alert: Name, *, reason: Reason = "", shared: CommonOptions = SHARED) -> None:
     """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
     body = {"reason": reason}
-    shared.request_and_print(
-        ApiRequest(f"acknowledge {alert}", "POST", f"{_PATH}/{alert}/acknowledge", body=body)
-    )
+    call = routes.ACKNOWLEDGE_ALERT.request(f"acknowledge {alert}", alert, body=body)
+    shared.request_and_print(call)
 
 
 @app.command
@@ -86,11 +83,7 @@ def silence(
         "for_ms": parse_duration_ms(for_, "--for"),
         "reason": reason,
     }
-    # Not retried: a retry would create a second silence that outlives the one shown to the user.
-    path = f"{_PATH}/{alert}/silence"
-    shared.request_and_print(
-        ApiRequest(f"silence {alert}", "POST", path, body=body, is_repeatable=False)
-    )
+    shared.request_and_print(routes.SILENCE_ALERT.request(f"silence {alert}", alert, body=body))
 
 
 @app.command
@@ -100,10 +93,7 @@ def unsilence(
     shared: CommonOptions = SHARED,
 ) -> None:
     """End a silence. Notifications resume for alerts that are still firing."""
-    path = f"{_PATH}/silences/{silence}"
-    shared.request_and_print(
-        ApiRequest(f"unsilence {silence}", "DELETE", path, is_repeatable=False)
-    )
+    shared.request_and_print(routes.END_SILENCE.request(f"unsilence {silence}", silence))
 
 
 @app.command(name="test")
@@ -120,9 +110,7 @@ def try_(
 ) -> None:
     """Fire a test alert to check that notifications arrive. It resolves once it is sent."""
     body = {"severity": severity, "reason": reason}
-    shared.request_and_print(
-        ApiRequest("test alerts", "POST", f"{_PATH}/test", body=body, is_repeatable=False)
-    )
+    shared.request_and_print(routes.TEST_ALERT.request("test alerts", body=body))
 
 
 @app.command

@@ -4,12 +4,11 @@ from typing import Annotated, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
 
 app = App(name="approval", help="List, approve and reject pending approvals.")
 
-_PATH: Final = "/api/v1/approvals"
 _COLUMNS: Final = ("id", "process", "step", "show", "choices", "asked_at_ms", "wait_until_ms")
 Id = Annotated[str, Parameter(help="Approval ID from `molecule approval list`.")]
 Comment = Annotated[str, Parameter(help="Comment to record in the timeline and in the document.")]
@@ -25,15 +24,14 @@ def list_(
 ) -> None:
     """List the approvals that are waiting for a decision, across all executions."""
     query = non_empty(process=process, environment=environment)
-    shared.request_and_print(
-        ApiRequest("list approvals", "GET", _PATH, query=query | page.query()), columns=_COLUMNS
-    )
+    call = routes.LIST_APPROVALS.request("list approvals", query=query | page.query())
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
 def show(approval: Id, *, shared: CommonOptions = SHARED) -> None:
     """Show an approval, including its decision if it has one."""
-    shared.request_and_print(ApiRequest(f"show {approval}", "GET", f"{_PATH}/{approval}"))
+    shared.request_and_print(routes.GET_APPROVAL.request(f"show {approval}", approval))
 
 
 @app.command
@@ -61,10 +59,7 @@ def decide(
 
 
 def _decide(approval: str, choice: str, comment: str, shared: CommonOptions) -> None:
-    call = ApiRequest(
-        f"decide {approval}",
-        "POST",
-        f"{_PATH}/{approval}/decision",
-        body={"choice": choice, **non_empty(comment=comment)},
+    call = routes.DECIDE_APPROVAL.request(
+        f"decide {approval}", approval, body={"choice": choice, **non_empty(comment=comment)}
     )
     shared.request_and_print(call)

@@ -9,14 +9,14 @@ import orjson
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.bulk_actions import polling_accepted_work
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
 from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.client import routes
 
-_BACKUP: Final = "/api/v1/cluster/backup"
-_SHOW: Final = ApiRequest("show the last backup", "GET", _BACKUP)
+_SHOW: Final = routes.GET_BACKUP.request("show the last backup")
 _PAUSE_S: Final = 0.5
 _IDLE_POLLS_MAX: Final = 60
 """How many consecutive polls may find no running backup before the backup counts as failed.
@@ -53,9 +53,7 @@ def backup(
 def _take_backup(
     cluster: ClusterClient, before: dict[str, Any], *, within_s: float
 ) -> dict[str, Any]:
-    started = cluster.request(
-        ApiRequest("back up", "POST", _BACKUP, body={}, is_repeatable=False)
-    ).value
+    started = cluster.request(routes.START_BACKUP.request("back up", body={})).value
     if started["name"] != before["name"]:
         return dict(started)
     return wait_for_backup(cluster, lambda last: last["name"] != before["name"], within_s=within_s)
@@ -99,7 +97,7 @@ def _is_backup_running(cluster: ClusterClient) -> bool:
     """Return whether any node is running a backup. An unreachable node counts as running one."""
     for url in cluster.context.urls:
         try:
-            status, content = cluster.get_from_node(url, _BACKUP, within_s=_PROBE_TIMEOUT_S)
+            status, content = cluster.get_from_node(url, _SHOW.path, within_s=_PROBE_TIMEOUT_S)
             if status != httpx2.codes.OK or orjson.loads(content)["under_way"]:
                 return True
         except (httpx2.TransportError, ValueError, KeyError):
@@ -112,8 +110,7 @@ def held(*, shared: CommonOptions = SHARED) -> None:
 
     Effects may have happened during that window without being recorded in the restored state.
     """
-    with shared.cluster() as cluster:
-        view = cluster.request(ApiRequest("show held work", "GET", "/api/v1/cluster/held")).value
+    view = shared.request(routes.LIST_HELD_WORK.request("show held work"))
     if shared.output != "table":
         output.show(view, form=shared.output)
         return
@@ -185,9 +182,8 @@ def release(
     }
     if verify_for:
         body["verify_for_ms"] = parse_duration_ms(verify_for, "--verify-for")
-    shared.request_and_print(
-        ApiRequest(f"release {process}", "POST", f"/api/v1/cluster/release/{process}", body=body)
-    )
+    call = routes.RELEASE_HELD_WORK.request(f"release {process}", process, body=body)
+    shared.request_and_print(call)
     if assume != "repeat" and not verify_for:
         output.print_status(
             "for one dedup_window, new input that may be a retry has its `once` effects verified, "

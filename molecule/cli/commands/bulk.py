@@ -5,9 +5,9 @@ from typing import Annotated, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import bulk_actions, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
 
 app = App(name="bulk", help="Monitor and stop bulk actions.")
 
@@ -21,22 +21,20 @@ _BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list
 @app.command(name="list")
 def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """List recent bulk actions, newest first."""
-    call = ApiRequest("list bulk actions", "GET", bulk_actions.PATH, query=page.query())
+    call = routes.LIST_BULK_ACTIONS.request("list bulk actions", query=page.query())
     shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
 def show(bulk: _BulkId, *, shared: CommonOptions = SHARED) -> None:
     """Show a bulk action's progress, who started it, and why."""
-    shared.request_and_print(ApiRequest(f"show {bulk}", "GET", f"{bulk_actions.PATH}/{bulk}"))
+    shared.request_and_print(routes.GET_BULK_ACTION.request(f"show {bulk}", bulk))
 
 
 @app.command
 def items(bulk: _BulkId, *, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
     """Show the outcome for each item of a bulk action."""
-    call = ApiRequest(
-        f"list the items of {bulk}", "GET", f"{bulk_actions.PATH}/{bulk}/items", query=page.query()
-    )
+    call = routes.LIST_BULK_ITEMS.request(f"list the items of {bulk}", bulk, query=page.query())
     shared.request_and_print(call, columns=_ITEM_COLUMNS)
 
 
@@ -62,7 +60,5 @@ def stop(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Stop a bulk action. Items that were already processed are not reverted."""
-    call = ApiRequest(
-        f"stop {bulk}", "POST", f"{bulk_actions.PATH}/{bulk}/stop", body=non_empty(reason=reason)
-    )
+    call = routes.STOP_BULK_ACTION.request(f"stop {bulk}", bulk, body=non_empty(reason=reason))
     shared.request_and_print(call)

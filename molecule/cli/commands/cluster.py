@@ -6,13 +6,14 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, ExpiredOk, parse_duration_ms
 from molecule.cli.commands import backup, maintenance
 from molecule.cli.commands.node import COLUMNS
 from molecule.cli.diagnostics import site_checks
 from molecule.cli.diagnostics.postmortem import postmortem
+from molecule.client import routes
 from molecule.model.instants import format_utc
 
 _LAZY_COMMANDS: Final = (
@@ -99,7 +100,7 @@ _Node = Annotated[str, Parameter(help="Name of the node.")]
 def status(*, expired_certificate_ok: ExpiredOk = False, shared: CommonOptions = SHARED) -> None:
     """Show the leader, nodes, execution counts, and how many voter failures are tolerated."""
     with shared.cluster(allow_expired=expired_certificate_ok) as cluster:
-        response = cluster.request(ApiRequest("show the cluster", "GET", "/api/v1/cluster"))
+        response = cluster.request(routes.GET_CLUSTER.request("show the cluster"))
         view = response.value
         if shared.output != "table":
             output.show(view, form=shared.output)
@@ -127,29 +128,23 @@ def token(
 ) -> None:
     """Create a single-use join token for a new node. The token is shown only once."""
     body = {"lifetime_ms": parse_duration_ms(lifetime, "--lifetime")}
-    with shared.cluster() as cluster:
-        call = ApiRequest("create a join token", "POST", "/api/v1/cluster/tokens", body=body)
-        answer = cluster.request(call)
+    answer = shared.request(routes.CREATE_JOIN_TOKEN.request("create a join token", body=body))
     if shared.output == "table":
-        print(answer.value["token"])
+        print(answer["token"])
     else:
-        output.show(answer.value, form=shared.output)
+        output.show(answer, form=shared.output)
 
 
 @app.command
 def admit(node: _Node, *, shared: CommonOptions = SHARED) -> None:
     """Admit a NODE that already has a cluster certificate, such as a Kubernetes pod."""
-    shared.request_and_print(
-        ApiRequest(f"admit {node}", "POST", f"/api/v1/cluster/admit/{node}", body={})
-    )
+    shared.request_and_print(routes.ADMIT_NODE.request(f"admit {node}", node, body={}))
 
 
 @app.command
 def transfer(node: _Node = "", *, shared: CommonOptions = SHARED) -> None:
     """Transfer leadership to NODE, or by default to the most up-to-date voter."""
-    shared.request_and_print(
-        ApiRequest("transfer", "POST", "/api/v1/cluster/transfer", body={"to": node})
-    )
+    shared.request_and_print(routes.TRANSFER_LEADERSHIP.request("transfer", body={"to": node}))
 
 
 def _links(cluster: ClusterClient, view: dict[str, Any]) -> dict[str, str]:
@@ -157,7 +152,7 @@ def _links(cluster: ClusterClient, view: dict[str, Any]) -> dict[str, str]:
     if view.get("role", "standalone") == "standalone" or not view["leader"]:
         return {}
     try:
-        page = cluster.request(ApiRequest("list sites", "GET", "/api/v1/sites")).value
+        page = cluster.request(routes.LIST_SITES.request("list sites")).value
     except Failure:
         return {}  # The caller may lack `site.list`.
     return {finding.about: finding.told for finding in site_checks.findings(page)}

@@ -1,11 +1,10 @@
 """The `molecule connection` commands: inspect and test connections, and set overrides."""
 
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import (
     PAGE,
@@ -15,10 +14,11 @@ from molecule.cli.client.options import (
     non_empty,
     parse_duration_ms,
 )
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="connection", help="Inspect, test, pause and rate-limit connections.")
 
-_PATH: Final = "/api/v1/connections"
 _COLUMNS: Final = (
     "environment",
     "connection",
@@ -40,9 +40,8 @@ def list_(
 ) -> None:
     """List the connections that deployed processes use."""
     query = non_empty(environment=environment)
-    shared.request_and_print(
-        ApiRequest("list connections", "GET", _PATH, query=query | page.query()), columns=_COLUMNS
-    )
+    call = routes.LIST_CONNECTIONS.request("list connections", query=query | page.query())
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
@@ -55,8 +54,8 @@ def show(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show whether a connection accepts calls and how many executions are waiting for it."""
-    path = f"{_PATH}/{environment}/{connection}"
-    shared.request_and_print(ApiRequest(f"show {connection}", "GET", path))
+    call = routes.GET_CONNECTION.request(f"show {connection}", environment, connection)
+    shared.request_and_print(call)
 
 
 _TEST_COLUMNS: Final = ("node", "result", "duration_us", "seen", "error_code", "error")
@@ -75,13 +74,10 @@ def ask_target(
 
     Exits with 1 if the test fails on any node.
     """
-    call = ApiRequest(
-        f"test {connection}", "POST", f"{_PATH}/{environment}/{connection}/test", body={}
-    )
-    with shared.cluster() as cluster:
-        answer = cluster.request(call)
-    output.show(answer.value, form=shared.output, columns=_TEST_COLUMNS)
-    failed = [each["node"] for each in answer.value["items"] if each["result"] != "ok"]
+    call = routes.TEST_CONNECTION.request(f"test {connection}", environment, connection, body={})
+    answer = shared.request(call)
+    output.show(answer, form=shared.output, columns=_TEST_COLUMNS)
+    failed = [each["node"] for each in answer["items"] if each["result"] != "ok"]
     if failed:
         raise Failure(
             f"the test of {connection} failed on {', '.join(failed)}",
@@ -107,7 +103,7 @@ def pause(
 
     Executions that need the connection wait without occupying a worker slot.
     """
-    _send_override("pause", connection, environment, non_empty(reason=reason), shared)
+    _send_override(routes.PAUSE_CONNECTION, connection, environment, reason, shared)
 
 
 @app.command
@@ -119,7 +115,7 @@ def resume(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Resume a paused connection. Waiting executions continue in order, ramping up gradually."""
-    _send_override("resume", connection, environment, non_empty(reason=reason), shared)
+    _send_override(routes.RESUME_CONNECTION, connection, environment, reason, shared)
 
 
 @app.command
@@ -131,7 +127,7 @@ def trip(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Open the connection's circuit breaker manually. It stays open until `reset`."""
-    _send_override("trip", connection, environment, non_empty(reason=reason), shared)
+    _send_override(routes.TRIP_CONNECTION, connection, environment, reason, shared)
 
 
 @app.command
@@ -146,7 +142,7 @@ def reset(
 
     Waiting executions continue in order, ramping up gradually.
     """
-    _send_override("reset", connection, environment, non_empty(reason=reason), shared)
+    _send_override(routes.RESET_CONNECTION, connection, environment, reason, shared)
 
 
 @app.command
@@ -165,12 +161,13 @@ def limit(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Temporarily override the connection's rate limit."""
-    body = {"limit": calls, "per_ms": parse_duration_ms(per, "--per"), **non_empty(reason=reason)}
-    _send_override("limit", connection, environment, body, shared)
+    rate = {"limit": calls, "per_ms": parse_duration_ms(per, "--per")}
+    _send_override(routes.LIMIT_CONNECTION, connection, environment, reason, shared, **rate)
 
 
 def _send_override(
-    action: str, connection: str, environment: str, body: dict[str, Any], shared: CommonOptions
+    route: Route, connection: str, environment: str, reason: str, shared: CommonOptions, **rate: int
 ) -> None:
-    path = f"{_PATH}/{environment}/{connection}/{action}"
-    shared.request_and_print(ApiRequest(f"{action} {connection}", "POST", path, body=body))
+    body = {**rate, **non_empty(reason=reason)}
+    call = route.request(f"{route.verb} {connection}", environment, connection, body=body)
+    shared.request_and_print(call)

@@ -8,19 +8,18 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import input_documents, options, output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.cli.commands import backup
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="credential", help="Manage the credentials that connections use.")
 
-_PATH: Final = "/api/v1/credentials"
 _COLUMNS: Final = ("environment", "credential", "version", "set_at_ms", "actor", "master_key")
 _ENVIRONMENT_HELP: Final = "Environment of the credential. Default: dev."
 _FILE: Final = Parameter(
@@ -38,9 +37,8 @@ def list_(
 ) -> None:
     """List credentials. Their values are never shown."""
     query = non_empty(environment=environment)
-    shared.request_and_print(
-        ApiRequest("list credentials", "GET", _PATH, query=query), columns=_COLUMNS
-    )
+    call = routes.LIST_CREDENTIALS.request("list credentials", query=query)
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command(name="set")
@@ -88,7 +86,7 @@ def rotate(
 
 def _rotate_master_key(shared: CommonOptions) -> None:
     with shared.cluster() as cluster:
-        call = ApiRequest("rotate the master key", "POST", f"{_PATH}/wrap", body={})
+        call = routes.ROTATE_MASTER_KEY.request("rotate the master key", body={})
         view = cluster.request(call).value
         if index := view.pop("backup_index", None):
             output.print_status("taking a backup with the new key; keep the old key until it ends")
@@ -111,21 +109,27 @@ def delete(
 ) -> None:
     """Delete a credential."""
     options.confirm(f"Delete the credential {name} from {environment}?", assume_yes=yes)
-    path = _path(environment, name, shared.site)
-    _send(ApiRequest(f"delete {name}", "DELETE", path, is_repeatable=False), shared)
+    route = routes.DELETE_CREDENTIAL if shared.site is None else routes.DELETE_SITE_CREDENTIAL
+    _send(route, f"delete {name}", (environment, name), None, shared)
 
 
 def _put(
     name: str, file: Path | None, environment: str, shared: CommonOptions, *, condition: str
 ) -> None:
     body: dict[str, Any] = {"value": _read_value(name, file, environment), "if": condition}
-    path = _path(environment, name, shared.site)
-    _send(ApiRequest(f"set {name}", "PUT", path, body=body, is_repeatable=False), shared)
+    route = routes.SET_CREDENTIAL if shared.site is None else routes.SET_SITE_CREDENTIAL
+    _send(route, f"set {name}", (environment, name), body, shared)
 
 
-def _send(call: ApiRequest, shared: CommonOptions) -> None:
+def _send(
+    route: Route, action: str, names: tuple[str, ...], body: Any, shared: CommonOptions
+) -> None:
+    if shared.site == "":
+        raise Failure("--site is empty", hint="pass the name of a site", code=ExitCode.WRONG_USAGE)
+    if shared.site is not None:
+        names = (*names, shared.site)
     # The hub stores a site's credential and delivers it later, so the request is not relayed.
-    replace(shared, site=None).request_and_print(call)
+    replace(shared, site=None).request_and_print(route.request(action, *names, body=body))
 
 
 def _read_value(name: str, file: Path | None, environment: str) -> str:
@@ -155,10 +159,3 @@ def _read_value(name: str, file: Path | None, environment: str) -> str:
     if not value:
         raise Failure(f"the value of {name} is empty", code=ExitCode.WRONG_USAGE)
     return value
-
-
-def _path(environment: str, name: str, site: str | None) -> str:
-    if site == "":
-        raise Failure("--site is empty", hint="pass the name of a site", code=ExitCode.WRONG_USAGE)
-    parts = (environment, name) if site is None else (environment, name, "sites", site)
-    return "/".join([_PATH, *(quote(part, safe="") for part in parts)])

@@ -9,7 +9,6 @@ from typing import Annotated, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
     PAGE,
@@ -20,7 +19,7 @@ from molecule.cli.client.options import (
     non_empty,
     parse_time_ms,
 )
-from molecule.client import operations
+from molecule.client import operations, routes
 from molecule.client.errors import ClientError
 from molecule.model.effect import ErrorClass
 
@@ -28,7 +27,6 @@ app = App(
     name="deadletter", help="Inspect, redrive and discard dead letters (documents that failed)."
 )
 
-PATH: Final = "/api/v1/deadletters"
 _COLUMNS: Final = (
     *("id", "state", "process", "execution", "step", "error_class", "error", "at_ms"),
 )
@@ -91,9 +89,8 @@ def list_(
     query = (
         which.query(read_only=True) | non_empty(error_class=error_class, state=state) | page.query()
     )
-    shared.request_and_print(
-        ApiRequest("list dead letters", "GET", PATH, query=query), columns=_COLUMNS
-    )
+    call = routes.LIST_DEAD_LETTERS.request("list dead letters", query=query)
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
@@ -103,7 +100,7 @@ def show(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show a dead letter, its document, and how it was resolved."""
-    shared.request_and_print(ApiRequest(f"show {dead_letter}", "GET", f"{PATH}/{dead_letter}"))
+    shared.request_and_print(routes.GET_DEAD_LETTER.request(f"show {dead_letter}", dead_letter))
 
 
 @app.command
@@ -138,8 +135,7 @@ def export(
             hint="see `molecule execution list`; if the ID is empty, a shell variable may be unset",
             code=ExitCode.WRONG_USAGE,
         ) from None
-    with shared.cluster() as cluster:
-        content: bytes = cluster.request(call).value
+    content: bytes = shared.request(call)
     if file is not None:
         _save(file, content)
     elif sys.stdout.isatty():

@@ -18,7 +18,9 @@ from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.bulk_actions import DEFAULT_BULK_OPTIONS, BulkOptions
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
-from molecule.cli.commands.deadletter import ALL, PATH, DeadLetterFilter, app
+from molecule.cli.commands.deadletter import ALL, DeadLetterFilter, app
+from molecule.client import routes
+from molecule.client.routes import Route
 
 _PAGE_SIZE: Final = "500"
 _GROUP_FIELDS: Final = ("process", "step", "error_class", "error_code")
@@ -36,13 +38,13 @@ DeadLetterId = Annotated[
 class _Resolution:
     """The action to apply to each dead letter, and its request body."""
 
-    action: str
+    route: Route
     body: Mapping[str, Any]
 
     def request_for(self, dead_letter_id: str) -> ApiRequest:
         """Return the idempotent request that resolves one dead letter."""
-        path = f"{PATH}/{dead_letter_id}/{self.action}"
-        return ApiRequest(f"{self.action} {dead_letter_id}", "POST", path, body=dict(self.body))
+        action = f"{self.route.verb} {dead_letter_id}"
+        return self.route.request(action, dead_letter_id, body=dict(self.body))
 
 
 @app.command
@@ -59,7 +61,8 @@ def discard(
     A discarded dead letter can no longer be redriven, and releases its concurrency key. It is
     stored until its retention period ends.
     """
-    return _resolve(dead_letter, _Resolution("discard", {"reason": reason}), which, many, shared)
+    resolution = _Resolution(routes.DISCARD_DEAD_LETTER, {"reason": reason})
+    return _resolve(dead_letter, resolution, which, many, shared)
 
 
 @app.command
@@ -115,7 +118,7 @@ def redrive(
                 code=ExitCode.WRONG_USAGE,
             )
         body["document"] = input_documents.read_value(document, file)
-    return _resolve(dead_letter, _Resolution("redrive", body), which, many, shared)
+    return _resolve(dead_letter, _Resolution(routes.REDRIVE_DEAD_LETTER, body), which, many, shared)
 
 
 def _resolve(
@@ -125,7 +128,7 @@ def _resolve(
     many: BulkOptions,
     shared: CommonOptions,
 ) -> int:
-    query, action = which.query(), resolution.action
+    query, action = which.query(), resolution.route.verb
     if bool(dead_letter_id) == bool(query):
         raise Failure(
             f"{action} needs either one dead letter ID or filter options",
@@ -157,10 +160,8 @@ def _resolve(
 
 
 def _fetch_one(cluster: ClusterClient, dead_letter_id: str) -> dict[str, Any]:
-    record: dict[str, Any] = cluster.request(
-        ApiRequest(f"show {dead_letter_id}", "GET", f"{PATH}/{dead_letter_id}")
-    ).value
-    return record
+    call = routes.GET_DEAD_LETTER.request(f"show {dead_letter_id}", dead_letter_id)
+    return dict(cluster.request(call).value)
 
 
 def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> list[dict[str, Any]]:
@@ -168,7 +169,8 @@ def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> list[dict[s
     dead_letters: list[dict[str, Any]] = []
     parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}
     while True:
-        page = cluster.request(ApiRequest("find dead letters", "GET", PATH, query=parameters)).value
+        call = routes.LIST_DEAD_LETTERS.request("find dead letters", query=parameters)
+        page = cluster.request(call).value
         dead_letters.extend(page["items"])
         if not page["next"]:
             return dead_letters[::-1]
@@ -191,8 +193,8 @@ def _plan_groups(
     groups = []
     for kind, number in count.most_common():
         group = {**dict(zip(_GROUP_FIELDS, kind, strict=True)), "letters": number}
-        if resolution.action == "redrive":
-            call = _Resolution(resolution.action, {**resolution.body, "plan": True}).request_for(
+        if resolution.route is routes.REDRIVE_DEAD_LETTER:
+            call = _Resolution(resolution.route, {**resolution.body, "plan": True}).request_for(
                 oldest[kind]
             )
             group |= cluster.request(call).value["plan"]

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import bulk_actions, input_documents, load_progress, output
-from molecule.cli.client.api_client import ApiRequest, ApiResponse, ClusterClient
+from molecule.cli.client.api_client import ApiResponse, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
     PAGE,
@@ -20,12 +20,12 @@ from molecule.cli.client.options import (
     parse_duration_ms,
     resolve_relative_time,
 )
+from molecule.client import routes
 from molecule.client.generated_keys import KEYS
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 
 app = App(name="execution", help="Submit, inspect, signal, cancel and retry executions.")
 
-PATH: Final = "/api/v1/executions"
 _COLUMNS: Final = (
     *("id", "process", "environment", "durability", "state", "node", "attempts", "accepted_at_ms"),
     "track",
@@ -143,10 +143,8 @@ def submit(
                 cluster, target, items, key=key, is_generated=is_generated, form=shared.output
             )
         answer = cluster.request(
-            ApiRequest(
+            routes.SUBMIT.request(
                 f"submit to {process}",
-                "POST",
-                PATH,
                 query=_wait_query(first_ms),
                 body={**target, "documents": documents, **non_empty(expires=expires)},
                 key=key,
@@ -244,9 +242,8 @@ def list_(
                 code=ExitCode.WRONG_USAGE,
             )
         query[f"track.{name}"] = value
-    with shared.cluster() as cluster:
-        call = ApiRequest("list executions", "GET", PATH, query=query | page.query())
-        listed = cluster.request(call).value
+    call = routes.LIST_EXECUTIONS.request("list executions", query=query | page.query())
+    listed = shared.request(call)
     output.show(listed, form=shared.output, columns=_COLUMNS)
     if shared.output == "table":
         _print_errors(listed["items"])
@@ -267,7 +264,7 @@ def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
 def show(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> None:
     """Show an execution's state, position, attempts, in-doubt effects and row counts."""
     with shared.cluster() as cluster:
-        view = cluster.request(ApiRequest(f"show {execution}", "GET", f"{PATH}/{execution}")).value
+        view = cluster.request(routes.GET_EXECUTION.request(f"show {execution}", execution)).value
         if shared.output == "table" and (progress := load_progress.fetch(cluster, execution)):
             view |= _progress_fields(cluster, execution, progress)
     if shared.output == "table":
@@ -357,10 +354,10 @@ def signal(
 
     If the execution has not reached the step yet, the signal is stored until it does.
     """
-    call = ApiRequest(
+    call = routes.SEND_SIGNAL.request(
         f"signal {execution}",
-        "POST",
-        f"{PATH}/{execution}/signals/{name}",
+        execution,
+        name,
         query=non_empty(correlation=correlation),
         body=input_documents.read_value(value, file),
         key=idempotency_key(key),
@@ -390,10 +387,8 @@ def _submit_each(
         ]
         try:
             answer = cluster.request(
-                ApiRequest(
+                routes.SUBMIT_BATCH.request(
                     f"submit {len(batch)} executions to {target['process']}",
-                    "POST",
-                    f"{PATH}:batch",
                     body={**target, "submissions": batch},
                 )
             )
@@ -448,12 +443,8 @@ def _wait_for_result(
 
 
 def _fetch_result(cluster: ClusterClient, execution: str, *, wait_ms: int) -> ApiResponse:
-    call = ApiRequest(
-        f"wait for {execution}",
-        "GET",
-        f"{PATH}/{execution}/result",
-        query=_wait_query(wait_ms),
-        wait_s=wait_ms / 1000,
+    call = routes.GET_RESULT.request(
+        f"wait for {execution}", execution, query=_wait_query(wait_ms), wait_s=wait_ms / 1000
     )
     with bulk_actions.polling_accepted_work(f"molecule execution follow {execution}"):
         return cluster.request(call)
@@ -464,9 +455,7 @@ def _wait_query(wait_ms: int) -> dict[str, str]:
 
 
 def _timeline(cluster: ClusterClient, execution: str, query: dict[str, str]) -> ApiResponse:
-    return cluster.request(
-        ApiRequest(f"show {execution}", "GET", f"{PATH}/{execution}/timeline", query=query)
-    )
+    return cluster.request(routes.GET_TIMELINE.request(f"show {execution}", execution, query=query))
 
 
 def _print_new(

@@ -7,10 +7,11 @@ from typing import Annotated, Any
 from cyclopts import Parameter
 
 from molecule.cli.client import bulk_actions
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, idempotency_key, non_empty
-from molecule.cli.commands.execution import PATH, app
+from molecule.cli.commands.execution import app
+from molecule.client import routes
+from molecule.client.routes import Route
 
 Id = Annotated[
     str, Parameter(help="Execution ID. Omit it to act on all executions that match the filters.")
@@ -33,7 +34,7 @@ def cancel(
     confirm(
         f"Cancel {execution}? Effects that already happened are not reverted.", assume_yes=how.yes
     )
-    return _send_action(execution, "cancel", {"reason": reason}, shared)
+    return _send_action(execution, routes.CANCEL_EXECUTION, {"reason": reason}, shared)
 
 
 @app.command
@@ -83,7 +84,7 @@ def resolve(
         f"Resolve {execution} with {summary}? A wrong answer can duplicate or skip an effect.",
         assume_yes=how.yes,
     )
-    return _send_action(execution, "resolve", body, shared)
+    return _send_action(execution, routes.RESOLVE_EXECUTION, body, shared)
 
 
 @app.command
@@ -102,7 +103,7 @@ def release(
         f"Release {execution}? If it crashed workers before, it may do so again.",
         assume_yes=how.yes,
     )
-    return _send_action(execution, "release", {"reason": reason}, shared)
+    return _send_action(execution, routes.RELEASE_EXECUTION, {"reason": reason}, shared)
 
 
 @app.command
@@ -120,7 +121,7 @@ def fail(
     confirm(
         f"Fail {execution}? Effects that already happened are not reverted.", assume_yes=how.yes
     )
-    return _send_action(execution, "fail", {"reason": reason}, shared)
+    return _send_action(execution, routes.FAIL_EXECUTION, {"reason": reason}, shared)
 
 
 @app.command
@@ -155,10 +156,9 @@ def retry(
         return bulk_actions.run_bulk_action(
             "retry", which.filter(), how, shared, reason=reason, options=options
         )
-    call = ApiRequest(
+    call = routes.RETRY_EXECUTION.request(
         f"retry {execution}",
-        "POST",
-        f"{PATH}/{execution}/retry",
+        execution,
         body=non_empty(version=version),
         key=idempotency_key(key),
         is_key_generated=key is None,
@@ -168,16 +168,9 @@ def retry(
 
 
 def _send_action(
-    execution: str, action: str, body: Mapping[str, Any], shared: CommonOptions
+    execution: str, route: Route, body: Mapping[str, Any], shared: CommonOptions
 ) -> int:
-    call = ApiRequest(
-        f"{action} {execution}",
-        "POST",
-        f"{PATH}/{execution}/{action}",
-        body=body,
-        is_repeatable=False,
-    )
-    shared.request_and_print(call)
+    shared.request_and_print(route.request(f"{route.verb} {execution}", execution, body=body))
     return ExitCode.DONE
 
 

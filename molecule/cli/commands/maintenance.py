@@ -5,7 +5,6 @@ from typing import Annotated, Final, Literal
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import (
     PAGE,
     SHARED,
@@ -15,6 +14,7 @@ from molecule.cli.client.options import (
     parse_duration_ms,
     resolve_relative_time,
 )
+from molecule.client import routes
 
 _CHANGE_COLUMNS: Final = ("at_ms", "kind", "subject", "text", "times", "actor", "reason")
 
@@ -56,7 +56,7 @@ def changes(
         kind="lever" if kind == "override" else kind,
         subject=subject,
     )
-    call = ApiRequest("list changes", "GET", "/api/v1/cluster/changes", query=query | page.query())
+    call = routes.LIST_CHANGES.request("list changes", query=query | page.query())
     shared.request_and_print(call, columns=_CHANGE_COLUMNS)
 
 
@@ -92,13 +92,12 @@ def maintenance(
     """
     with shared.cluster() as cluster:
         if do == "show":
-            response = cluster.request(
-                ApiRequest("show maintenance mode", "GET", "/api/v1/cluster")
-            )
+            response = cluster.request(routes.GET_CLUSTER.request("show maintenance mode"))
         else:
             body = {"mode": mode if do == "on" else "off", "reason": reason}
             for_ms = parse_duration_ms(for_, "--for") if for_ else 0
-            path = "/api/v1/cluster/maintenance"
-            call = ApiRequest(f"maintenance {do}", "POST", path, body={**body, "for_ms": for_ms})
+            call = routes.SET_MAINTENANCE.request(
+                f"maintenance {do}", body={**body, "for_ms": for_ms}
+            )
             response = cluster.request(call)
     output.show(response.value["maintenance"], form=shared.output)

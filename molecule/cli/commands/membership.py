@@ -7,7 +7,6 @@ from typing import Annotated
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, parse_duration_ms
 from molecule.cli.commands.node import drain_until_empty
@@ -15,6 +14,7 @@ from molecule.cli.install import join_options, new_cluster_files, node_enrollmen
 from molecule.cli.local import cluster_folder, local_cluster
 from molecule.cli.local.local_cluster import LocalClusterError
 from molecule.cli.local.up_down import FOLDER
+from molecule.client import routes
 from molecule.model.errors import InvalidConfig
 
 
@@ -164,13 +164,7 @@ def leave(
     with shared.cluster() as cluster:
         if not dead:
             drain_until_empty(cluster, node, timeout_ms=timeout_ms)
-        call = ApiRequest(
-            f"remove {node}",
-            "POST",
-            f"/api/v1/cluster/leave/{node}",
-            body={"dead": dead},
-            wait_s=30,
-        )
+        call = routes.REMOVE_NODE.request(f"remove {node}", node, body={"dead": dead})
         response = cluster.request(call)
         is_local = _is_same_cluster(cluster.context.ca, folder.resolve())
     output.show(response.value, form=shared.output)

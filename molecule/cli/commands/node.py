@@ -6,15 +6,15 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.bulk_actions import polling_accepted_work
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty, parse_duration_ms
 from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.client import routes
 
 app = App(name="node", help="List, inspect and drain nodes.")
 
-_PATH: Final = "/api/v1/nodes"
 _SLACK_S: Final = 30.0
 """Extra wait after the drain timeout, for final acknowledgements and a possible election."""
 COLUMNS: Final = (
@@ -40,13 +40,13 @@ _Node = Annotated[str, Parameter(help="Name of the node.")]
 @app.command(name="list")
 def list_(*, shared: CommonOptions = SHARED) -> None:
     """List the nodes of the cluster."""
-    shared.request_and_print(ApiRequest("list nodes", "GET", _PATH), columns=COLUMNS)
+    shared.request_and_print(routes.LIST_NODES.request("list nodes"), columns=COLUMNS)
 
 
 @app.command
 def show(node: _Node, *, shared: CommonOptions = SHARED) -> None:
     """Show a node's identity, labels and assigned work."""
-    shared.request_and_print(ApiRequest(f"show {node}", "GET", f"{_PATH}/{node}"))
+    shared.request_and_print(routes.GET_NODE.request(f"show {node}", node))
 
 
 @app.command
@@ -93,9 +93,7 @@ def drain(
 def undrain(node: _Node, *, reason: _Reason = "", shared: CommonOptions = SHARED) -> None:
     """Allow a drained node to accept work again."""
     body = non_empty(reason=reason)
-    shared.request_and_print(
-        ApiRequest(f"undrain {node}", "POST", f"{_PATH}/{node}/undrain", body=body)
-    )
+    shared.request_and_print(routes.UNDRAIN_NODE.request(f"undrain {node}", node, body=body))
 
 
 def drain_until_empty(
@@ -103,9 +101,7 @@ def drain_until_empty(
 ) -> dict[str, Any]:
     """Start a drain, optionally wait until the node is empty, and return the node's state."""
     body = {"timeout_ms": timeout_ms, **non_empty(reason=reason)}
-    drained = cluster.request(
-        ApiRequest(f"drain {node}", "POST", f"{_PATH}/{node}/drain", body=body)
-    )
+    drained = cluster.request(routes.DRAIN_NODE.request(f"drain {node}", node, body=body))
     value: dict[str, Any] = drained.value
     if not wait:
         return value
@@ -113,7 +109,7 @@ def drain_until_empty(
 
 
 def _show_plan(cluster: ClusterClient, node: str, shared: CommonOptions) -> None:
-    call = ApiRequest(f"plan to drain {node}", "GET", f"{_PATH}/{node}/drain-plan")
+    call = routes.PLAN_DRAIN.request(f"plan to drain {node}", node)
     plan = cluster.request(call).value
     if shared.output != "table":
         output.show(plan, form=shared.output)
@@ -133,7 +129,7 @@ def _wait_until_drained(
         nonlocal value, last_reported
         if last_reported >= 0:
             query = {"fresh": "true"}
-            call = ApiRequest(f"show {node}", "GET", f"{_PATH}/{node}", query=query)
+            call = routes.GET_NODE.request(f"show {node}", node, query=query)
             with polling_accepted_work(f"molecule node show {node}"):
                 value = (await asyncio.to_thread(cluster.request, call)).value
         if value["drained"]:

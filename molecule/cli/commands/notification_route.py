@@ -5,13 +5,12 @@ from typing import Annotated, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+from molecule.client import routes
 
 app = App(name="route", help="Inspect and test notification routes.")
 
-_PATH: Final = "/api/v1/routes"
 _COLUMNS: Final = ("environment", "route", "by", "connection", "alerts", "last_told_at_ms")
 _TEST_COLUMNS: Final = ("node", "result", "duration_us", "seen", "error_code", "error")
 _Environment = Annotated[str, Parameter(help="Environment of the route. Default: dev.")]
@@ -26,7 +25,8 @@ def list_(
 ) -> None:
     """List the notification routes of all environments."""
     query = non_empty(environment=environment)
-    shared.request_and_print(ApiRequest("list routes", "GET", _PATH, query=query), columns=_COLUMNS)
+    call = routes.LIST_NOTIFICATION_ROUTES.request("list routes", query=query)
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
@@ -34,7 +34,8 @@ def show(
     route: _Route, *, environment: _Environment = "dev", shared: CommonOptions = SHARED
 ) -> None:
     """Show which notifications a route receives and how it delivers them."""
-    shared.request_and_print(ApiRequest(f"show {route}", "GET", f"{_PATH}/{environment}/{route}"))
+    call = routes.GET_NOTIFICATION_ROUTE.request(f"show {route}", environment, route)
+    shared.request_and_print(call)
 
 
 @app.command(name="test")
@@ -45,13 +46,10 @@ def send_test(
 
     Exits with 1 if it could not be delivered.
     """
-    call = ApiRequest(
-        f"test {route}", "POST", f"{_PATH}/{environment}/{route}/test", body={}, is_repeatable=False
-    )
-    with shared.cluster() as cluster:
-        answer = cluster.request(call)
-    output.show(answer.value, form=shared.output, columns=_TEST_COLUMNS)
-    if not any(each["result"] == "ok" for each in answer.value["items"]):
+    call = routes.TEST_NOTIFICATION_ROUTE.request(f"test {route}", environment, route, body={})
+    answer = shared.request(call)
+    output.show(answer, form=shared.output, columns=_TEST_COLUMNS)
+    if not any(each["result"] == "ok" for each in answer["items"]):
         raise Failure(
             f"route {route} could not deliver the test notification",
             hint="fix the errors shown above, then test again",

@@ -5,7 +5,6 @@ from typing import Annotated, Any, Final, Literal
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import (
     PAGE,
     SHARED,
@@ -15,6 +14,8 @@ from molecule.cli.client.options import (
     non_empty,
     parse_duration_ms,
 )
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="process", help="Create, test, inspect, promote and pause processes.")
 for _place, _name, _help in (
@@ -105,7 +106,6 @@ for _place, _name, _help in (
 ):
     app.command(_place, name=_name, help=_help)
 
-_PATH: Final = "/api/v1/processes"
 _ENVIRONMENT_HELP: Final = (
     "Environment of the process. Required if it is deployed to more than one."
 )
@@ -127,15 +127,14 @@ def list_(
 ) -> None:
     """List deployed processes."""
     query = non_empty(environment=environment) | page.query()
-    shared.request_and_print(
-        ApiRequest("list processes", "GET", _PATH, query=query), columns=_COLUMNS
-    )
+    call = routes.LIST_PROCESSES.request("list processes", query=query)
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
 def show(process: _Process, *, shared: CommonOptions = SHARED) -> None:
     """Show a process's versions and the environments it is deployed to."""
-    shared.request_and_print(ApiRequest(f"show {process}", "GET", f"{_PATH}/{process}"))
+    shared.request_and_print(routes.GET_PROCESS.request(f"show {process}", process))
 
 
 @app.command
@@ -150,7 +149,8 @@ def pause(
 
     Running executions continue. Accepted ones wait until you run `molecule process resume`.
     """
-    _send_action("pause", process, non_empty(environment=environment, reason=reason), shared)
+    body = non_empty(environment=environment, reason=reason)
+    _send_action(routes.PAUSE_PROCESS, process, body, shared)
 
 
 @app.command
@@ -165,7 +165,8 @@ def freeze(
 
     `molecule process resume` continues each execution from that point.
     """
-    _send_action("freeze", process, non_empty(environment=environment, reason=reason), shared)
+    body = non_empty(environment=environment, reason=reason)
+    _send_action(routes.FREEZE_PROCESS, process, body, shared)
 
 
 @app.command
@@ -201,7 +202,8 @@ def stop(
     """
     confirm(f"Stop {process}? Requests in progress become in-doubt effects.", assume_yes=yes)
     body: dict[str, Any] = non_empty(environment=environment, reason=reason)
-    _send_action("stop" if now or cancel else "freeze", process, body | {"cancel": cancel}, shared)
+    route = routes.STOP_PROCESS if now or cancel else routes.FREEZE_PROCESS
+    _send_action(route, process, body | {"cancel": cancel}, shared)
 
 
 @app.command
@@ -213,7 +215,8 @@ def resume(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Resume a paused, frozen or stopped process."""
-    _send_action("resume", process, non_empty(environment=environment, reason=reason), shared)
+    body = non_empty(environment=environment, reason=reason)
+    _send_action(routes.RESUME_PROCESS, process, body, shared)
 
 
 @app.command
@@ -235,10 +238,9 @@ def log_level(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Temporarily change the log level of a process on all nodes."""
-    body = {"level": level, "for_ms": parse_duration_ms(for_, "--for")}
-    _send_action(
-        "log-level", process, body | non_empty(environment=environment, reason=reason), shared
-    )
+    body: dict[str, Any] = {"level": level, "for_ms": parse_duration_ms(for_, "--for")}
+    body |= non_empty(environment=environment, reason=reason)
+    _send_action(routes.SET_LOG_LEVEL, process, body, shared)
 
 
 @app.command
@@ -252,28 +254,19 @@ def release_key(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Release a concurrency key that is held for dead letters, once they are resolved."""
-    _send_action(
-        "settle-key", process, non_empty(concurrency_key=key, environment=environment), shared
-    )
+    body = non_empty(concurrency_key=key, environment=environment)
+    _send_action(routes.RELEASE_KEY, process, body, shared)
 
 
 app.command(release_key, name="settle-key", show=False)  # The name in release 0.2.0.
 
 
-def _send_action(verb: str, process: str, body: dict[str, Any], shared: CommonOptions) -> None:
+def _send_action(route: Route, process: str, body: dict[str, Any], shared: CommonOptions) -> None:
     """Send a process action. Table output shows only the fields that the action changes."""
-    call = ApiRequest(
-        f"{verb} {process}",
-        "POST",
-        f"{_PATH}/{process}/{verb}",
-        body=body,
-        is_repeatable=verb not in ("settle-key", "stop"),
-    )
-    with shared.cluster() as cluster:
-        result = cluster.request(call).value
+    call = route.request(f"{route.verb} {process}", process, body=body)
+    result = shared.request(call)
     if shared.output == "table" and result.get("deployments"):
-        output.print_table(
-            result["deployments"], _LOG_LEVEL_COLUMNS if verb == "log-level" else _PAUSE_COLUMNS
-        )
+        columns = _LOG_LEVEL_COLUMNS if route is routes.SET_LOG_LEVEL else _PAUSE_COLUMNS
+        output.print_table(result["deployments"], columns)
     else:
         output.show(result, form=shared.output)

@@ -1,16 +1,15 @@
 """The `molecule queue` commands: inspect and control queues and `collect` lists."""
 
 from typing import Annotated, Final
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, confirm, non_empty
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="queue", help="Inspect, pause and purge queues.")
 
-_PATH: Final = "/api/v1/queues"
 _QUEUE_COLUMNS: Final = (
     "environment",
     "queue",
@@ -34,9 +33,8 @@ def list_(
 ) -> None:
     """List the queues that contain items."""
     query = non_empty(environment=environment)
-    shared.request_and_print(
-        ApiRequest("list queues", "GET", _PATH, query=query | page.query()), columns=_QUEUE_COLUMNS
-    )
+    call = routes.LIST_QUEUES.request("list queues", query=query | page.query())
+    shared.request_and_print(call, columns=_QUEUE_COLUMNS)
 
 
 @app.command
@@ -48,10 +46,8 @@ def show(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show the items in a queue, oldest first."""
-    path = f"{_PATH}/{quote(environment, safe='')}/{quote(queue, safe='')}"
-    shared.request_and_print(
-        ApiRequest(f"show {queue}", "GET", path, query=page.query()), columns=_ITEM_COLUMNS
-    )
+    call = routes.LIST_QUEUE_ITEMS.request(f"show {queue}", environment, queue, query=page.query())
+    shared.request_and_print(call, columns=_ITEM_COLUMNS)
 
 
 _Environment = Annotated[str, Parameter(help="Environment of the queue. Default: dev.")]
@@ -67,7 +63,7 @@ def pause(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Pause a queue. Consumers see it as empty, but producers can still add items."""
-    _send_action("pause", queue, environment, reason, shared)
+    _send_action(routes.PAUSE_QUEUE, queue, environment, reason, shared)
 
 
 @app.command
@@ -79,7 +75,7 @@ def resume(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Resume a paused queue. Its items are delivered in order."""
-    _send_action("resume", queue, environment, reason, shared)
+    _send_action(routes.RESUME_QUEUE, queue, environment, reason, shared)
 
 
 @app.command
@@ -95,16 +91,11 @@ def purge(
     confirm(
         f"Permanently delete all waiting items of queue {queue} in {environment}?", assume_yes=yes
     )
-    _send_action("purge", queue, environment, reason, shared)
+    _send_action(routes.PURGE_QUEUE, queue, environment, reason, shared)
 
 
 def _send_action(
-    verb: str, queue: str, environment: str, reason: str, shared: CommonOptions
+    route: Route, queue: str, environment: str, reason: str, shared: CommonOptions
 ) -> None:
-    path = f"{_PATH}/{quote(environment, safe='')}/{quote(queue, safe='')}/{verb}"
-    # A retried purge would also delete items added after the first one.
-    is_repeatable = verb != "purge"
     body = non_empty(reason=reason)
-    shared.request_and_print(
-        ApiRequest(f"{verb} {queue}", "POST", path, body=body, is_repeatable=is_repeatable)
-    )
+    shared.request_and_print(route.request(f"{route.verb} {queue}", environment, queue, body=body))

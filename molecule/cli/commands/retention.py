@@ -6,7 +6,6 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot, probe
 from molecule.cli.client.options import (
     SHARED,
@@ -15,10 +14,10 @@ from molecule.cli.client.options import (
     confirm,
     parse_duration_ms,
 )
+from molecule.client import routes
 
 app = App(name="retention", help="Show storage use and purge the data of finished executions.")
 
-_PATH: Final = "/api/v1/retention"
 _CLASS_COLUMNS: Final = ("class", "kept_ms", "bytes_max", "rows", "bytes", "horizon_at_ms")
 _DISK_COLUMNS: Final = (
     "node",
@@ -37,8 +36,9 @@ def show(*, shared: CommonOptions = SHARED) -> None:
     Sizes are those on the node that responds. The last two rows are its document store.
     """
     with shared.cluster() as cluster:
-        answer = cluster.request(ApiRequest("show retention", "GET", _PATH)).value
-        answer["disks"] = merge_disk_reports(answer, probe(cluster, (), ("/readyz", _PATH)))
+        answer = cluster.request(routes.GET_RETENTION.request("show retention")).value
+        snapshot = probe(cluster, (), (routes.READINESS_PATH, routes.GET_RETENTION.path()))
+        answer["disks"] = merge_disk_reports(answer, snapshot)
     if shared.output != "table":
         output.show(answer, form=shared.output)
         return
@@ -101,8 +101,7 @@ def purge(
         else "that is past its retention period"
     )
     confirm(f"Permanently purge all data {ended} ({what})?", assume_yes=yes or plan)
-    with shared.cluster() as cluster:
-        answer = cluster.request(ApiRequest("purge", "POST", f"{_PATH}/purge", body=body)).value
+    answer = shared.request(routes.PURGE_EXECUTIONS.request("purge", body=body))
     if shared.output != "table":
         output.show(answer, form=shared.output)
         return

@@ -2,18 +2,16 @@
 
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal
-from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
 from molecule.cli.client import input_documents
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.client import routes
 
 app = App(name="table", help="Read and edit the rows of key tables.")
 
-_PATH: Final = "/api/v1/tables"
 _ENVIRONMENT_HELP: Final = "Environment of the table. Default: dev."
 _TABLE_COLUMNS: Final = ("environment", "table", "rows", "unique")
 _ROW_COLUMNS: Final = ("key", "value", "unique", "changed_at_ms")
@@ -30,9 +28,8 @@ def list_(
 ) -> None:
     """List the key tables that contain rows."""
     query = non_empty(environment=environment)
-    shared.request_and_print(
-        ApiRequest("list tables", "GET", _PATH, query=query | page.query()), columns=_TABLE_COLUMNS
-    )
+    call = routes.LIST_TABLES.request("list tables", query=query | page.query())
+    shared.request_and_print(call, columns=_TABLE_COLUMNS)
 
 
 @app.command
@@ -44,10 +41,8 @@ def show(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show the rows of a table, ordered by key."""
-    shared.request_and_print(
-        ApiRequest(f"show {table}", "GET", _path(environment, table), query=page.query()),
-        columns=_ROW_COLUMNS,
-    )
+    call = routes.LIST_ROWS.request(f"show {table}", environment, table, query=page.query())
+    shared.request_and_print(call, columns=_ROW_COLUMNS)
 
 
 @app.command
@@ -59,7 +54,7 @@ def get(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show the row with this key."""
-    shared.request_and_print(ApiRequest(f"get {key}", "GET", _path(environment, table, key)))
+    shared.request_and_print(routes.GET_ROW.request(f"get {key}", environment, table, key))
 
 
 @app.command
@@ -99,13 +94,7 @@ def put(
     body: dict[str, Any] = {"value": input_documents.read_value(value or None, file), "if": when}
     if unique:
         body["unique"] = dict(_parse_unique_key(text) for text in unique)
-    call = ApiRequest(
-        f"put {key} of {table}",
-        "PUT",
-        _path(environment, table, key),
-        body=body,
-        is_repeatable=False,  # A retry could overwrite a later write.
-    )
+    call = routes.PUT_ROW.request(f"put {key} of {table}", environment, table, key, body=body)
     shared.request_and_print(call)
 
 
@@ -118,13 +107,8 @@ def delete(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Delete a row, and print its last value."""
-    path = _path(environment, table, key)
-    call = ApiRequest(f"delete {key} of {table}", "DELETE", path, is_repeatable=False)
+    call = routes.DELETE_ROW.request(f"delete {key} of {table}", environment, table, key)
     shared.request_and_print(call)
-
-
-def _path(environment: str, *names: str) -> str:
-    return "/".join([_PATH, *(quote(name, safe="") for name in (environment, *names))])
 
 
 def _parse_unique_key(text: str) -> tuple[str, str]:

@@ -4,7 +4,6 @@ from typing import Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import (
     PAGE,
     SHARED,
@@ -13,10 +12,11 @@ from molecule.cli.client.options import (
     non_empty,
     resolve_relative_time,
 )
+from molecule.client import routes
+from molecule.client.routes import Route
 
 app = App(name="trigger", help="Inspect, pause, fire and rewind triggers.")
 
-_PATH: Final = "/api/v1/triggers"
 _COLUMNS: Final = (
     *("environment", "process", "state", "node", "last_success_at_ms", "lag", "failures"),
     *("last_error", "last_warning", "paused_by"),
@@ -37,9 +37,8 @@ def list_(
 ) -> None:
     """List triggers with their state, node, last success and last error."""
     query = non_empty(environment=environment) | page.query()
-    shared.request_and_print(
-        ApiRequest("list triggers", "GET", _PATH, query=query), columns=_COLUMNS
-    )
+    call = routes.LIST_TRIGGERS.request("list triggers", query=query)
+    shared.request_and_print(call, columns=_COLUMNS)
 
 
 @app.command
@@ -47,9 +46,7 @@ def show(
     process: _Process, *, environment: _Environment = "dev", shared: CommonOptions = SHARED
 ) -> None:
     """Show the trigger of a process."""
-    shared.request_and_print(
-        ApiRequest(f"show {process}", "GET", f"{_PATH}/{environment}/{process}")
-    )
+    shared.request_and_print(routes.GET_TRIGGER.request(f"show {process}", environment, process))
 
 
 @app.command
@@ -65,7 +62,7 @@ def pause(
     The trigger stays paused across failovers and deployments until you resume it. Executions that
     were already accepted continue.
     """
-    _send_action("pause", process, environment, non_empty(reason=reason), shared)
+    _send_action(routes.PAUSE_TRIGGER, process, environment, non_empty(reason=reason), shared)
 
 
 @app.command
@@ -80,7 +77,7 @@ def resume(
 
     A schedule treats the times during the pause as missed.
     """
-    _send_action("resume", process, environment, non_empty(reason=reason), shared)
+    _send_action(routes.RESUME_TRIGGER, process, environment, non_empty(reason=reason), shared)
 
 
 @app.command
@@ -92,7 +89,7 @@ def fire(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Fire a schedule trigger once now, without affecting its regular schedule."""
-    _send_action("fire", process, environment, non_empty(reason=reason), shared)
+    _send_action(routes.FIRE_TRIGGER, process, environment, non_empty(reason=reason), shared)
 
 
 @app.command
@@ -117,13 +114,11 @@ def rewind(
     Everything after that position is submitted again as new executions, which repeat their effects.
     """
     body = {"to": resolve_relative_time(to), **non_empty(reason=reason)}
-    _send_action("rewind", process, environment, body, shared)
+    _send_action(routes.REWIND_TRIGGER, process, environment, body, shared)
 
 
 def _send_action(
-    verb: str, process: str, environment: str, body: dict[str, Any], shared: CommonOptions
+    route: Route, process: str, environment: str, body: dict[str, Any], shared: CommonOptions
 ) -> None:
-    path = f"{_PATH}/{environment}/{process}/{verb}"
-    is_repeatable = verb in ("pause", "resume")
-    call = ApiRequest(f"{verb} {process}", "POST", path, body=body, is_repeatable=is_repeatable)
+    call = route.request(f"{route.verb} {process}", environment, process, body=body)
     shared.request_and_print(call)

@@ -6,13 +6,12 @@ from typing import Annotated, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm
+from molecule.client import routes
 
 app = App(name="upgrade", help="Check, monitor and finalize a rolling upgrade.")
 
-_PATH: Final = "/api/v1/upgrade"
 _NODE_COLUMNS: Final = ("id", "software", "rules", "up", "voter")
 _CHECK_COLUMNS: Final = ("ok", "check", "told", "then")
 _RESULT_LABELS: Final = {True: "yes", False: "NO", None: "?"}
@@ -24,14 +23,7 @@ def preflight(*, shared: CommonOptions = SHARED) -> None:
 
     Exits with 1 if any check fails.
     """
-    with shared.cluster() as cluster:
-        request = ApiRequest(
-            "run the upgrade preflight checks",
-            "GET",
-            f"{_PATH}/preflight",
-            wait_s=REPOSITORY_TIMEOUT_S,
-        )
-        view = cluster.request(request).value
+    view = shared.request(routes.CHECK_UPGRADE.request("run the upgrade preflight checks"))
     if shared.output != "table":
         output.show(view, form=shared.output)
     else:
@@ -49,8 +41,7 @@ def preflight(*, shared: CommonOptions = SHARED) -> None:
 @app.command
 def status(*, shared: CommonOptions = SHARED) -> None:
     """Show each node's version, and the features that `finalize` would enable."""
-    with shared.cluster() as cluster:
-        view = cluster.request(ApiRequest("show the upgrade status", "GET", _PATH)).value
+    view = shared.request(routes.GET_UPGRADE.request("show the upgrade status"))
     if shared.output != "table":
         output.show(view, form=shared.output)
         return
@@ -81,6 +72,4 @@ def finalize(
         assume_yes=yes,
     )
     body = {"reason": reason}
-    shared.request_and_print(
-        ApiRequest("finalize the upgrade", "POST", f"{_PATH}/finalize", body=body)
-    )
+    shared.request_and_print(routes.FINALIZE_UPGRADE.request("finalize the upgrade", body=body))

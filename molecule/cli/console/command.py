@@ -13,10 +13,10 @@ from typing import Annotated
 from cyclopts import Parameter, validators
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.console import build, proxy
-from molecule.client import context_file
+from molecule.client import context_file, routes
 from molecule.client.context_file import Context
 
 
@@ -48,7 +48,7 @@ def console(
         return context_file.find(context, start=Path.cwd())
 
     with ClusterClient(load_context()) as cluster:
-        request = ApiRequest("open the console", "GET", "/api/v1/auth/whoami")
+        request = routes.GET_CALLER.request("open the console")
         name = cluster.request(request).value["name"]
     build_if_needed()
     try:

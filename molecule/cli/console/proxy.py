@@ -18,12 +18,12 @@ from typing import Final
 from aiohttp import web
 
 from molecule.cli.console.upstream import NODE_ERRORS, SAFE_METHODS, NodeResponse, Upstream
+from molecule.client import routes
 from molecule.client.context_file import Context
 from molecule.model.errors import Forbidden, MoleculeError, NotFound, Unauthenticated
 
 _HOST: Final = "127.0.0.1"
 _LINK_PATH: Final = "/open"
-_API: Final = "/api/v1/"
 _BODY_BYTES_MAX: Final = 256 << 20
 _REQUEST_HEADERS: Final = (
     *("accept", "accept-encoding", "content-type", "idempotency-key", "if-match"),
@@ -69,16 +69,16 @@ class ConsoleProxy:
             raise NotFound("this proxy does not forward to listeners; use the address of a node")
         if request.method == "GET" and path == _LINK_PATH:
             return self._redeem_link(request)
-        if request.method in SAFE_METHODS and not path.startswith(_API):
+        if request.method in SAFE_METHODS and not path.startswith(routes.PREFIX):
             return await self._forward(request, token="")
         _require_same_origin(request)
         is_signed_in = _matches(request.cookies.get(self._cookie, ""), self._session)
-        if path == "/api/v1/auth/methods":
+        if path == routes.GET_LOGIN_METHODS.path():
             methods = {"signed_in": is_signed_in, "methods": ["link"]}
             return web.json_response(methods, headers=_OWN_HEADERS)
         if not is_signed_in:
             raise Unauthenticated("open the link that `molecule console` prints")
-        if request.method == "POST" and path == "/api/v1/auth/logout":
+        if request.method == "POST" and path == routes.LOG_OUT.path():
             return self._sign_out()
         return await self._forward(request, token=self._token)
 
@@ -89,7 +89,7 @@ class ConsoleProxy:
             self._link_secret, self._session = "", secrets.token_urlsafe(32)
             # The path keeps the cookie out of ordinary requests to other local servers.
             response.set_cookie(
-                self._cookie, self._session, path=_API, httponly=True, samesite="Strict"
+                self._cookie, self._session, path=routes.PREFIX, httponly=True, samesite="Strict"
             )
         return response
 
@@ -98,7 +98,7 @@ class ConsoleProxy:
         self._link_secret, self._session = secrets.token_urlsafe(32), ""
         self._on_new_link(self.link)
         response = web.json_response({}, headers=_OWN_HEADERS)
-        response.del_cookie(self._cookie, path=_API)
+        response.del_cookie(self._cookie, path=routes.PREFIX)
         return response
 
     async def _forward(self, request: web.Request, *, token: str) -> web.StreamResponse:

@@ -14,6 +14,7 @@ import aiohttp
 import orjson
 from yarl import URL
 
+from molecule.client import routes
 from molecule.client.context_file import Context
 from molecule.client.errors import ContextError
 from molecule.model.errors import OutcomeUnknown, Unavailable
@@ -134,7 +135,7 @@ class Upstream:
         timeout = aiohttp.ClientTimeout(total=_PROBE_TIMEOUT_S)
         while True:
             await asyncio.sleep(_PROBE_AFTER_S)
-            async with self._reads.get(f"{node}/livez", timeout=timeout) as probe:
+            async with self._reads.get(f"{node}{routes.LIVENESS_PATH}", timeout=timeout) as probe:
                 await probe.read()
 
     def _demote(self, node: str) -> None:

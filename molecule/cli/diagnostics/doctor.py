@@ -4,21 +4,25 @@ from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Annotated, Any, Final
-from urllib.parse import quote
 
 from cyclopts import Parameter
 
 from molecule.cli.client import cluster_snapshot, output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.cli.diagnostics import node_checks, site_checks, storage_checks, workload_checks
+from molecule.client import routes
 
-_LISTS: Final = (
-    *("triggers", "processes", "connections", "retention", "upgrade"),
-    "deadletters?state=open&limit=1000",
+PATHS: Final = (
+    routes.LIST_TRIGGERS.path(),
+    routes.LIST_PROCESSES.path(),
+    routes.LIST_CONNECTIONS.path(),
+    routes.GET_RETENTION.path(),
+    routes.GET_UPGRADE.path(),
+    workload_checks.OPEN_DEAD_LETTERS_PATH,
 )
 _CONCURRENCY: Final = 8
 _SEVERITY_ORDER: Final = {"fault": 0, "note": 1, "ok": 2}
@@ -37,7 +41,7 @@ def doctor(
 ) -> int:
     """Check the health of the cluster and suggest a fix for each problem."""
     with shared.cluster() as cluster:
-        snapshot = cluster_snapshot.probe(cluster, _LISTS)
+        snapshot = cluster_snapshot.probe(cluster, PATHS)
         tests: Mapping[str, Sequence[Mapping[str, Any]]] = {}
         # Both steps need a leader, or workers, which have no lease without one.
         if snapshot.leader is not None:
@@ -72,7 +76,7 @@ def run_checks(
 def _with_details(cluster: ClusterClient, snapshot: ClusterSnapshot) -> ClusterSnapshot:
     """Add the sites, and each environment's process files for the missing-library check."""
     environments = sorted({entry["environment"] for entry in snapshot.items("processes")})
-    paths = ["sites", *(f"environments/{quote(name)}/files" for name in environments)]
+    paths = [routes.LIST_SITES.path(), *map(routes.EXPORT_ENVIRONMENT.path, environments)]
     return replace(
         snapshot,
         cluster={**snapshot.cluster, **cluster_snapshot.fetch_more(cluster, snapshot, paths)},
@@ -85,7 +89,7 @@ def _test_connections(
     """Test all connections concurrently, because an unreachable target is slow to time out."""
 
     def test(name: str) -> Sequence[Mapping[str, Any]]:
-        call = ApiRequest(f"test {name}", "POST", f"/api/v1/connections/{name}/test", body={})
+        call = routes.TEST_CONNECTION.request(f"test {name}", *name.split("/", 1), body={})
         try:
             items: Sequence[Mapping[str, Any]] = cluster.request(call).value["items"]
         except Failure:

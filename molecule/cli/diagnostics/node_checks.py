@@ -9,6 +9,7 @@ from typing import Final
 from molecule.cli.client import output
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.client.doctor_finding import DAY_MS, Finding, Level, format_duration
+from molecule.client import routes
 
 CLOCK_OFFSET_MAX_S: Final = 0.5
 """Clock offset to report. It gives early warning, as the cluster itself reacts at two seconds."""
@@ -40,7 +41,7 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
 
 def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
-        ready = node.response("/readyz")
+        ready = node.response(routes.READINESS_PATH)
         name = node.id or node.url
         if "certificate has expired" in node.error:
             hint = "molecule ca status --expired-certificate-ok"

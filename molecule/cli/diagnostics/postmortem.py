@@ -5,11 +5,10 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 from molecule.model.runtime import reason_codes
 
-_PATH: Final = "/api/v1/cluster/postmortems"
 _COLUMNS: Final = (
     "id",
     "at_ms",
@@ -31,9 +30,11 @@ def postmortem(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Show failover reports: how the loss of a node was detected and what it affected."""
-    path = f"{_PATH}/{id_}" if id_ else _PATH
-    with shared.cluster() as cluster:
-        report = cluster.request(ApiRequest("show failover reports", "GET", path)).value
+    action = "show failover reports"
+    if id_:
+        report = shared.request(routes.GET_POSTMORTEM.request(action, id_))
+    else:
+        report = shared.request(routes.LIST_POSTMORTEMS.request(action))
     if last and not id_:
         if not report["items"]:
             output.print_status("no node has been lost")

@@ -19,13 +19,19 @@ from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.cli.diagnostics import doctor, redaction
+from molecule.client import routes
 
 app = App(name="support", help="Collect diagnostics for a bug report or support request.")
 
-_LISTS: Final = (
-    *("nodes", "processes", "triggers", "connections", "retention", "upgrade", "queues"),
-    *("cluster/changes", "cluster/postmortems", "bulk-actions", "alerts"),
-    *("deadletters?state=open&limit=1000", "executions?limit=200"),
+_PATHS: Final = (
+    *doctor.PATHS,
+    routes.LIST_NODES.path(),
+    routes.LIST_QUEUES.path(),
+    routes.LIST_CHANGES.path(),
+    routes.LIST_POSTMORTEMS.path(),
+    routes.LIST_BULK_ACTIONS.path(),
+    routes.LIST_ALERTS.path(),
+    f"{routes.LIST_EXECUTIONS.path()}?limit=200",
 )
 _STATES: Final = ("FAILED", "IN_DOUBT", "QUARANTINED", "PENDING", "WAITING")
 _TIMELINES_PER_STATE: Final = 5
@@ -60,7 +66,7 @@ def bundle(
     """
     path = file or Path(f"molecule-support-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.tar.gz")
     with shared.cluster() as cluster:
-        snapshot = cluster_snapshot.probe(cluster, _LISTS)
+        snapshot = cluster_snapshot.probe(cluster, _PATHS)
         logs = log or tuple(sorted(Path(cluster.context.source).parent.glob("*/log.jsonl")))
         parts = {
             **dict(_cluster_files(cluster, snapshot)),
@@ -90,12 +96,11 @@ def _cluster_files(cluster: ClusterClient, snapshot: ClusterSnapshot) -> Iterato
     for path, view in snapshot.cluster.items():
         name = path.partition("?")[0].replace("/", "-")
         yield f"cluster/{name}.json", _json(redaction.redact_response(path, view))
-    lists = [f"executions?state={state}&limit={_TIMELINES_PER_STATE}" for state in _STATES]
+    search = f"{routes.LIST_EXECUTIONS.path()}?limit={_TIMELINES_PER_STATE}"
+    lists = [f"{search}&state={state}" for state in _STATES]
     executions = cluster_snapshot.fetch_more(cluster, snapshot, lists)
     names = [entry["id"] for view in executions.values() for entry in view["items"]]
-    timelines = cluster_snapshot.fetch_more(
-        cluster, snapshot, [f"executions/{name}/timeline" for name in names]
-    )
+    timelines = cluster_snapshot.fetch_more(cluster, snapshot, map(routes.GET_TIMELINE.path, names))
     for path, view in timelines.items():
         yield f"timelines/{path.split('/')[1]}.json", _json(redaction.redact_response(path, view))
 

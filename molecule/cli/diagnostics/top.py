@@ -15,9 +15,15 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
 from molecule.cli.client.polling import pause
 from molecule.cli.diagnostics import top_rendering
+from molecule.client import routes
 
-_NODE_PATHS: Final = ("/readyz", "/metrics")
-_LISTS: Final = ("triggers", "connections", "retention", "alerts")
+_NODE_PATHS: Final = (routes.READINESS_PATH, routes.METRICS_PATH)
+_ROUTES: Final = (
+    routes.LIST_TRIGGERS,
+    routes.LIST_CONNECTIONS,
+    routes.GET_RETENTION,
+    routes.LIST_ALERTS,
+)
 _INTERVAL_MIN_MS: Final = 1_000
 _PIPE_WIDTH: Final = 140
 
@@ -63,4 +69,4 @@ def _watch(
 
 
 def _snapshot(cluster: ClusterClient) -> ClusterSnapshot:
-    return cluster_snapshot.probe(cluster, _LISTS, _NODE_PATHS)
+    return cluster_snapshot.probe(cluster, [route.path() for route in _ROUTES], _NODE_PATHS)

@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.cli.client import output
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.client.doctor_finding import format_duration, format_size
+from molecule.client import routes
 
 _ROWS_MAX: Final = 15
 _PROBLEM_LINES_MAX: Final = 8
@@ -93,7 +94,7 @@ def _nodes(current: ClusterSnapshot) -> Any:
 def _state(node: NodeSnapshot) -> str:
     if node.metrics.sum("raft_is_leader"):
         return "leader"
-    ready = node.response("/readyz")
+    ready = node.response(routes.READINESS_PATH)
     return "ready" if ready.get("ready") else "draining" if ready.get("draining") else "not ready"
 
 

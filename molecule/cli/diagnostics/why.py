@@ -8,10 +8,11 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.cli.diagnostics.why_process import explain_deployment
+from molecule.client import routes
 from molecule.model import errors
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime import failure_codes, reason_codes
@@ -62,7 +63,7 @@ def why(
 
 
 def _fetch_explanation(cluster: ClusterClient, what: str) -> Any:
-    call = ApiRequest(f"explain {what}", "GET", f"/api/v1/executions/{what}/why")
+    call = routes.EXPLAIN_EXECUTION.request(f"explain {what}", what)
     try:
         return cluster.request(call).value
     except Failure as failure:
@@ -77,12 +78,12 @@ def _fetch_explanation(cluster: ClusterClient, what: str) -> Any:
     if deployments:
         explanation = {"process": what, "deployments": list(map(explain_deployment, deployments))}
     if latest:
-        explanation |= cluster.request(replace(call, path=f"/api/v1/executions/{latest}/why")).value
+        explanation |= cluster.request(routes.EXPLAIN_EXECUTION.request(call.action, latest)).value
     return explanation
 
 
 def _deployments(cluster: ClusterClient, process: str) -> list[dict[str, Any]]:
-    call = ApiRequest(f"find {process}", "GET", f"/api/v1/processes/{process}")
+    call = routes.GET_PROCESS.request(f"find {process}", process)
     try:
         return list(cluster.request(call).value["deployments"])
     except Failure:
@@ -91,7 +92,7 @@ def _deployments(cluster: ClusterClient, process: str) -> list[dict[str, Any]]:
 
 def _latest_execution(cluster: ClusterClient, process: str) -> str:
     """Return the ID of a process's most recently accepted execution, or an empty string."""
-    call = ApiRequest(f"find {process}", "GET", "/api/v1/executions")
+    call = routes.LIST_EXECUTIONS.request(f"find {process}")
     # Query twice: active executions are listed first regardless of age, and finished ones by end
     # time.
     queries = ({"limit": "1"}, {"limit": "20", "state": ",".join(sorted(TERMINAL))})

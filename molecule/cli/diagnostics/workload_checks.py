@@ -11,6 +11,7 @@ from typing import Any, Final
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.doctor_finding import HOUR_MS, Finding, format_duration
 from molecule.cli.client.output import pluralize
+from molecule.client import routes
 from molecule.model.settings import optional_extras
 
 View = Mapping[str, Any]
@@ -22,6 +23,7 @@ _PARKED: Final = {
     "COMPENSATION_FAILED": "with a failed compensation",
     "HELD": "held after a restore, or until their node returns",
 }
+OPEN_DEAD_LETTERS_PATH: Final = f"{routes.LIST_DEAD_LETTERS.path()}?state=open&limit=1000"
 _COMPONENT_NAMES: Final = re.compile(r"\b(?:type|connector|format):\s*[\"']?([\w.]+)")
 
 
@@ -134,7 +136,7 @@ def _stuck_executions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
 def _dead_letters(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Report dead letters from the last hour as faults, and an older backlog as a note."""
     fresh: dict[str, int] = defaultdict(int)
-    unresolved = snapshot.items("deadletters?state=open&limit=1000")
+    unresolved = snapshot.items(OPEN_DEAD_LETTERS_PATH.removeprefix(routes.PREFIX))
     for dead_letter in unresolved:
         if dead_letter["at_ms"] > snapshot.at_ms - HOUR_MS:
             fresh[dead_letter["process"]] += 1

@@ -5,12 +5,13 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.access.environment import EnvironmentName, environment_path
+from molecule.cli.access.environment import EnvironmentName
 from molecule.cli.client import options, output, polling
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.cli.hybrid.enrolment import parse_labels, send
+from molecule.client import routes
 
 _POLL_S: Final = 0.3
 _LISTED_MAX: Final = 5
@@ -52,8 +53,7 @@ def attach(
         "soak_ms": options.parse_duration_ms(soak, "--soak"),
         "failures_max": max_failures,
     }
-    path = f"{environment_path(environment)}/sites"
-    call = ApiRequest(f"attach {environment}", "PUT", path, body=body, wait_s=REPOSITORY_TIMEOUT_S)
+    call = routes.ATTACH_SITES.request(f"attach {environment}", environment, body=body)
     if result := send(call, shared):
         for warning in result["warnings"]:
             output.print_status(f"warning: {warning}")
@@ -70,8 +70,7 @@ def detach(
 ) -> None:
     """Stop deploying an environment to sites. Its processes keep running there."""
     options.confirm(f"Stop managing {environment} at its sites?", assume_yes=yes)
-    path = f"{environment_path(environment)}/sites"
-    call = ApiRequest(f"detach {environment}", "DELETE", path, is_repeatable=False)
+    call = routes.DETACH_SITES.request(f"detach {environment}", environment)
     if result := send(call, shared):
         print(f"detached {environment}")
         if result["sites"]:
@@ -98,11 +97,8 @@ def rollout(
 ) -> None:
     """Show the desired and the actual versions at each site of an environment."""
     within_s = options.parse_duration_ms(timeout, "--timeout") / 1000
-    path = f"{environment_path(environment)}/rollout"
-    read = ApiRequest(f"show the rollout of {environment}", "GET", path)
-    resume_call = ApiRequest(
-        f"resume the rollout of {environment}", "POST", f"{path}/resume", is_repeatable=False
-    )
+    read = routes.GET_ROLLOUT.request(f"show the rollout of {environment}", environment)
+    resume_call = routes.RESUME_ROLLOUT.request(f"resume the rollout of {environment}", environment)
     with shared.cluster() as cluster:
         view = cluster.request(resume_call if resume else read).value
         if wait:

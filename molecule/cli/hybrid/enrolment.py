@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from typing import Annotated, Any
-from urllib.parse import quote
 
 from cyclopts import Parameter
 
@@ -11,6 +10,7 @@ from molecule.cli.client import options, output
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.client import routes
 
 _Name = Annotated[str, Parameter(help="Name of the site.")]
 _Yes = Annotated[bool, Parameter(help="Skip the confirmation prompt.")]
@@ -33,9 +33,7 @@ def add(
         "lifetime_ms": options.parse_duration_ms(lifetime, "--lifetime"),
         "renew": renew,
     }
-    request = ApiRequest(
-        f"add site {name}", "POST", "/api/v1/sites", body=body, is_repeatable=False
-    )
+    request = routes.ADD_SITE.request(f"add site {name}", body=body)
     if added := send(request, shared):
         output.print_status(
             f"site {name} will dial {', '.join(added['addresses'])}\nits token works once, until "
@@ -80,14 +78,14 @@ def connect(
     if proxy is not None:
         url = read_password("proxy URL") if proxy == "-" else proxy
         body["proxy"] = "" if url == "auto" else url
-    if site := send(ApiRequest("connect to the hub", "PUT", "/api/v1/uplink", body=body), shared):
+    if site := send(routes.CONNECT_TO_HUB.request("connect to the hub", body=body), shared):
         print(f"connected to the hub as site {site['site']}")
 
 
 def disconnect(*, yes: _Yes = False, shared: CommonOptions = SHARED) -> None:
     """Disconnect this site from its hub. Its processes keep running."""
     options.confirm("Disconnect from the hub? Reconnecting needs a new token.", assume_yes=yes)
-    request = ApiRequest("disconnect from the hub", "DELETE", "/api/v1/uplink", is_repeatable=False)
+    request = routes.DISCONNECT_FROM_HUB.request("disconnect from the hub")
     if site := send(request, shared):
         print(f"disconnected; the hub lists the site until `molecule site remove {site['site']}`")
 
@@ -100,7 +98,7 @@ def label(
 ) -> None:
     """Set or remove labels of a site."""
     body = {"labels": parse_labels(labels), "remove": list(remove)}
-    request = ApiRequest(f"label site {name}", "POST", f"{_path(name)}/labels", body=body)
+    request = routes.LABEL_SITE.request(f"label site {name}", name, body=body)
     if site := send(request, shared):
         pairs = " ".join(f"{key}={value}" for key, value in site["labels"].items())
         print(f"site {name} has {pairs or 'no labels'}")
@@ -109,7 +107,7 @@ def label(
 def remove(name: _Name, *, yes: _Yes = False, shared: CommonOptions = SHARED) -> None:
     """Remove a site from this hub, and revoke its access at once."""
     options.confirm(f"Remove site {name} and revoke its access?", assume_yes=yes)
-    if send(ApiRequest(f"remove site {name}", "DELETE", _path(name), is_repeatable=False), shared):
+    if send(routes.REMOVE_SITE.request(f"remove site {name}", name), shared):
         print(f"removed site {name}; it keeps running on its own")
 
 
@@ -118,12 +116,7 @@ def send(request: ApiRequest, shared: CommonOptions) -> Any:
     if shared.output != "table":
         shared.request_and_print(request)
         return None
-    with shared.cluster() as cluster:
-        return cluster.request(request).value
-
-
-def _path(name: str) -> str:
-    return f"/api/v1/sites/{quote(name, safe='')}"
+    return shared.request(request)
 
 
 def parse_labels(pairs: Sequence[str]) -> dict[str, str]:

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
-from urllib.parse import quote
 
 from cyclopts import Parameter
 
@@ -12,6 +11,8 @@ from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions, PageOptions, non_empty
 from molecule.cli.hybrid import site_output
 from molecule.cli.hybrid.enrolment import parse_labels
+from molecule.client import routes
+from molecule.client.routes import Route
 
 _Labels = Annotated[
     tuple[str, ...], Parameter(help="Only sites with this label, as KEY=VALUE. Can be repeated.")
@@ -29,13 +30,15 @@ class _Filters:
     label: _Labels = ()
 
 
+_ACTION: Final = "read sites"
 _NO_FILTERS: Final = _Filters()
 _FIRST_PAGE: Final = PageOptions()
 
 
 def list_(*, label: _Labels = (), shared: CommonOptions = SHARED) -> None:
     """List a hub's sites. On a site, show its link to the hub and what it shares."""
-    _show(shared, "sites", _label_query(label), site_output.print_sites)
+    call = routes.LIST_SITES.request(_ACTION, query=_label_query(label))
+    _show(shared, call, site_output.print_sites)
 
 
 def show(
@@ -45,8 +48,8 @@ def show(
 ) -> None:
     """Show a site's link, health, usage, deployments and recent executions."""
     name = name or shared.site or ""
-    if name and _get(shared, "sites", {"limit": "1"})["role"] == "hub":
-        _show(shared, f"sites/{quote(name, safe='')}", {}, site_output.print_site)
+    if name and _is_hub(shared):
+        _show(shared, routes.GET_SITE.request(_ACTION, name), site_output.print_site)
     else:
         list_(shared=shared)
 
@@ -61,7 +64,7 @@ def executions(
 ) -> None:
     """List the recent executions that sites report, with parked and failed ones first."""
     query = {**_query(name, filters, page, shared), **non_empty(state=state)}
-    _show_across(shared, "site-executions", query, site_output.print_executions)
+    _show_across(shared, routes.LIST_SITE_EXECUTIONS, query, site_output.print_executions)
     if shared.output == "table":
         output.print_status(
             "sites report only recent executions; to search one site completely, run "
@@ -78,7 +81,7 @@ def alerts(
 ) -> None:
     """List the alerts that are firing at sites."""
     query = _query(name, filters, page, shared)
-    _show_across(shared, "site-alerts", query, site_output.print_alerts)
+    _show_across(shared, routes.LIST_SITE_ALERTS, query, site_output.print_alerts)
 
 
 def usage(
@@ -90,7 +93,7 @@ def usage(
 ) -> None:
     """List the execution counts of each process at each site."""
     query = _query(name, filters, page, shared)
-    _show_across(shared, "site-usage", query, site_output.print_usage)
+    _show_across(shared, routes.LIST_SITE_USAGE, query, site_output.print_usage)
 
 
 def _query(
@@ -108,18 +111,18 @@ def _label_query(pairs: Sequence[str]) -> dict[str, str]:
     return {f"label.{key}": value for key, value in parse_labels(pairs).items()}
 
 
-def _get(shared: CommonOptions, path: str, query: Mapping[str, str]) -> Any:
+def _get(shared: CommonOptions, call: ApiRequest) -> Any:
     # The hub itself has these views, so `--site` selects a site and relays nothing.
-    with replace(shared, site=None).cluster() as cluster:
-        return cluster.request(
-            ApiRequest("read sites", "GET", f"/api/v1/{path}", query=query)
-        ).value
+    return replace(shared, site=None).request(call)
 
 
-def _show(
-    shared: CommonOptions, path: str, query: Mapping[str, str], as_table: Callable[[Any], None]
-) -> None:
-    view = _get(shared, path, query)
+def _is_hub(shared: CommonOptions) -> bool:
+    page = _get(shared, routes.LIST_SITES.request(_ACTION, query={"limit": "1"}))
+    return bool(page["role"] == "hub")
+
+
+def _show(shared: CommonOptions, call: ApiRequest, as_table: Callable[[Any], None]) -> None:
+    view = _get(shared, call)
     if shared.output == "table":
         as_table(view)
     else:
@@ -127,7 +130,7 @@ def _show(
 
 
 def _show_across(
-    shared: CommonOptions, path: str, query: Mapping[str, str], as_table: Callable[[Any], None]
+    shared: CommonOptions, route: Route, query: Mapping[str, str], as_table: Callable[[Any], None]
 ) -> None:
     def print_page(page: Any) -> None:
         as_table(page)
@@ -135,7 +138,7 @@ def _show_across(
             output.print_status(f"more results are available; add --cursor {page['next']}")
         if page["stale_sites"]:
             output.print_status(f"no current data from {site_output.some(page['stale_sites'])}")
-        elif not page["items"] and _get(shared, "sites", {"limit": "1"})["role"] != "hub":
+        elif not page["items"] and not _is_hub(shared):
             output.print_status("this cluster is not a hub; see `molecule site list`")
 
-    _show(shared, path, query, print_page)
+    _show(shared, route.request(_ACTION, query=query), print_page)

@@ -6,15 +6,14 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.cli.client import output, units
-from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.doctor_finding import format_duration
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, confirm, non_empty
+from molecule.client import routes
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import site_addresses
 
 app = App(name="outbox", help="Show or purge the events that wait for other sites.")
 
-_PATH: Final = "/api/v1/site-outbox"
 _COLUMNS: Final = (
     *("environment", "destination", "waiting", "size", "full", "oldest"),
     *("delivered", "missing", "error"),
@@ -30,8 +29,7 @@ def show(
 ) -> None:
     """Show each destination's waiting events, and why they are waiting."""
     query = non_empty(environment=environment) | page.query()
-    with shared.cluster() as cluster:
-        response = cluster.request(ApiRequest("list outboxes", "GET", _PATH, query=query)).value
+    response = shared.request(routes.LIST_OUTBOXES.request("list outboxes", query=query))
     if shared.output != "table":
         output.show(response, form=shared.output)
         return
@@ -76,8 +74,6 @@ def purge(
         f"Permanently delete the undelivered events from {environment} to {destination}?",
         assume_yes=yes,
     )
-    path = f"{_PATH}/{environment}/{destination}/purge"
-    # A retried purge would also delete events added after the first one.
-    shared.request_and_print(
-        ApiRequest("purge the outbox", "POST", path, body={"reason": reason}, is_repeatable=False)
-    )
+    body = {"reason": reason}
+    call = routes.PURGE_OUTBOX.request("purge the outbox", environment, *names, body=body)
+    shared.request_and_print(call)

@@ -225,8 +225,7 @@ def trust(*, shared: CommonOptions = SHARED) -> None:
     Run this on each client machine during a CA rotation, while the client still trusts the nodes.
     """
     cluster_context = shared.find_context()
-    with shared.cluster() as cluster:
-        response = cluster.request(certificate_status.CA_REQUEST).value
+    response = shared.request(certificate_status.CA_REQUEST)
     if cluster_context.ca.read_bytes() == response["ca"].encode():
         output.print_status(f"{cluster_context.ca} is already up to date")
         return

@@ -8,16 +8,17 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.cluster_snapshot import WILDCARD_ADDRESSES
 from molecule.cli.client.failures import Failure
+from molecule.client import routes
 from molecule.client.context_file import Context
 
 View = Mapping[str, Any]
 
-CA_REQUEST: Final = ApiRequest("fetch the CA certificates", "GET", "/api/v1/cluster/authority")
-_CERTIFICATES_REQUEST: Final = ApiRequest("fetch certificate status", "GET", "/api/v1/certificates")
-_NODES_REQUEST: Final = ApiRequest("list nodes", "GET", "/api/v1/nodes")
+CA_REQUEST: Final = routes.GET_CA.request("fetch the CA certificates")
+_CERTIFICATES_REQUEST: Final = routes.LIST_CERTIFICATES.request("fetch certificate status")
+_NODES_REQUEST: Final = routes.LIST_NODES.request("list nodes")
 COLUMNS: Final = ("node", "kind", "state", "expires_at_ms", "renews_at_ms", "signed_by")
 _SHORT_FINGERPRINT_LENGTH: Final = 12
 _NO_CA_KEY_HINT: Final = (

@@ -14,11 +14,11 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import cluster_folder, serve
 from molecule.cli.local.cluster_folder import LocalNode
-from molecule.client import context_file
+from molecule.client import context_file, routes
 from molecule.config import NODE_NAME
 from molecule.model.errors import InvalidConfig
 from molecule.rpc import certificate_authorities, certificate_signing
@@ -110,9 +110,7 @@ def enroll_node(
     join_context = context_file.Context(url, (url,) * _ATTEMPTS, trusted, None)
     try:
         with ClusterClient(join_context, reason=reason) as cluster:
-            response = cluster.request(
-                ApiRequest(f"join as {node.id}", "POST", "/api/v1/cluster/join", body=body)
-            ).value
+            response = cluster.request(routes.JOIN.request(f"join as {node.id}", body=body)).value
     finally:
         trusted.unlink(missing_ok=True)
     keys = {kind: request.key_pem for kind, request in signing_requests.items()}
@@ -158,7 +156,7 @@ def fetch_verified_ca(url: str, token: JoinToken) -> str:
     unverified.verify_mode = ssl.CERT_NONE
     try:
         with httpx2.Client(verify=unverified, trust_env=False, timeout=_TIMEOUT_S) as client:
-            response: Any = client.get(f"{url}/api/v1/cluster/authority").json()
+            response: Any = client.get(f"{url}{routes.GET_CA.path()}").json()
             # Keep only the entries that the fingerprint covers. OpenSSL would trust other PEM types
             # too.
             ca = certificate_authorities.to_pem(

@@ -23,6 +23,7 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.install import kubernetes_secrets
 from molecule.cli.install.kubernetes_secrets import KubernetesClient, SecretSpec
 from molecule.cli.local import ca_files, serve
+from molecule.client import routes
 from molecule.config import NodeConfig
 
 app = App(
@@ -137,7 +138,7 @@ def check(
     with httpx2.Client(verify=trust, trust_env=False, timeout=10.0) as client:
         for url in urls:
             try:
-                answer = client.get(f"{url.rstrip('/')}/readyz")
+                answer = client.get(url.rstrip("/") + routes.READINESS_PATH)
             except httpx2.TransportError as error:
                 not_ready.append(f"{url}: {str(error) or type(error).__name__}")
                 continue
@@ -179,7 +180,7 @@ def _unverified_ssl_context() -> ssl.SSLContext:
 
 async def _wait_until_drained(node: NodeConfig, *, within_s: float) -> None:
     host, _, port = (node.http_listen or node.http).rpartition(":")
-    url = f"https://{_WILDCARD_TO_LOOPBACK.get(host, host)}:{port}/readyz"
+    url = f"https://{_WILDCARD_TO_LOOPBACK.get(host, host)}:{port}{routes.READINESS_PATH}"
     async with httpx2.AsyncClient(
         verify=_unverified_ssl_context(), trust_env=False, timeout=3.0
     ) as client:

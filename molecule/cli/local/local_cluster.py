@@ -24,6 +24,7 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import ca_files, cluster_folder, node_log, process_sessions, serve
 from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
 from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.client import routes
 from molecule.model.errors import InvalidConfig
 from molecule.supervisor import node_supervisor as supervisor
 from molecule.supervisor import runtime_folder
@@ -153,7 +154,7 @@ class LocalCluster:
                         f"node {node.id} keeps crashing.\n{self._log_excerpt(node)}"
                     )
                 try:
-                    response = await client.get(f"{node.url}/readyz")
+                    response = await client.get(node.url + routes.READINESS_PATH)
                 except httpx2.TransportError as error:
                     reasons = str(error) or type(error).__name__
                     return None
@@ -182,7 +183,7 @@ class LocalCluster:
                     )
                 for voter in voters:
                     try:
-                        response = await client.get(f"{voter.url}/api/v1/nodes/{node.id}")
+                        response = await client.get(voter.url + routes.GET_NODE.path(node.id))
                     except httpx2.TransportError:
                         continue
                     if response.is_success:
@@ -205,7 +206,7 @@ class LocalCluster:
                     return True
                 try:
                     formed: bool | None = (
-                        (await client.get(f"{voter.url}/readyz")).json().get("formed")
+                        (await client.get(voter.url + routes.READINESS_PATH)).json().get("formed")
                     )
                 except (httpx2.TransportError, ValueError):
                     return None
@@ -221,7 +222,7 @@ class LocalCluster:
 
             async def check() -> bool | None:
                 with contextlib.suppress(httpx2.TransportError):
-                    response = await client.get(f"{by.url}/api/v1/nodes/{node.id}")
+                    response = await client.get(by.url + routes.GET_NODE.path(node.id))
                     return None if response.is_success and response.json()["up"] else True
                 return None
 
@@ -381,7 +382,7 @@ async def start_joined_node(
 
         async def check() -> bool | None:
             try:
-                response = await client.get(f"{node.url}/readyz")
+                response = await client.get(node.url + routes.READINESS_PATH)
                 return response.json().get("role") == "voter" or None
             except (httpx2.TransportError, ValueError):
                 return None

@@ -10,6 +10,7 @@ from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.cli.network import egress_rules
+from molecule.client import routes
 from molecule.model.network.dependencies import format_address
 from molecule.model.network.report import (
     NetworkDestination,
@@ -20,8 +21,6 @@ from molecule.model.network.report import (
 
 app = App(name="network", help="List, probe and export the hosts that processes depend on.")
 
-_PATH: Final = "/api/v1/network"
-_WAIT_S: Final = 60.0
 _COLUMNS: Final = ("environment", "connection", "destination", "used_by", "status", "latency")
 _PROBE_COLUMNS: Final = (
     *("connection", "destination", "node", "status"),
@@ -54,7 +53,7 @@ def probe(
     Exits with 1 if a destination is unreachable from a node that needs it, or was not probed.
     """
     body = non_empty(environment=environment, connection=connection)
-    call = ApiRequest("probe the network", "POST", f"{_PATH}/probe", body=body, wait_s=_WAIT_S)
+    call = routes.PROBE_NETWORK.request("probe the network", body=body)
     report = _fetch(shared, call)
     if shared.output == "table":
         rows = [dict(each) | _names(item) for item in report.items for each in item.probes]
@@ -119,12 +118,11 @@ def _parse_label(text: str) -> tuple[str, str]:
 
 def _list_request(environment: str) -> ApiRequest:
     query = non_empty(environment=environment)
-    return ApiRequest("list network dependencies", "GET", _PATH, query=query, wait_s=_WAIT_S)
+    return routes.GET_NETWORK.request("list network dependencies", query=query)
 
 
 def _fetch(shared: CommonOptions, call: ApiRequest) -> NetworkReport:
-    with shared.cluster() as cluster:
-        return NetworkReport.model_validate(cluster.request(call).value)
+    return NetworkReport.model_validate(shared.request(call))
 
 
 def _names(item: NetworkDestination) -> dict[str, str]:

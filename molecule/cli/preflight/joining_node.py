@@ -19,10 +19,10 @@ from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import LocalNode
 from molecule.cli.preflight import machine_checks, peer_checks
 from molecule.cli.preflight.peer_checks import ClockReading
+from molecule.client import routes
 from molecule.config import Limits
 from molecule.model.settings.storage_settings import Headroom
 
-_ROUTE: Final = "/api/v1/cluster/preflight"
 _TIMEOUT_S: Final = 20.0
 """Longer than a node waits for a leader, so that its own explanation arrives."""
 
@@ -54,9 +54,10 @@ def _ask_cluster(url: str, token: JoinToken, node: str) -> tuple[Mapping[str, An
     body = {"secret": token.secret, "node": node}
     try:
         with httpx2.Client(verify=context, trust_env=False, timeout=_TIMEOUT_S) as client:
-            client.get(f"{url}/livez")  # Keeps the TLS handshake out of the clock reading.
+            # The first request keeps the TLS handshake out of the clock reading.
+            client.get(url + routes.LIVENESS_PATH)
             asked_at_ms = time.time() * 1000
-            response = client.post(f"{url}{_ROUTE}", json=body)
+            response = client.post(url + routes.CHECK_JOIN.path(), json=body)
             answered_at_ms = time.time() * 1000
             answer = response.json()
     except (httpx2.TransportError, ValueError) as error:

@@ -1,0 +1,270 @@
+"""List the REST routes that the client and the CLI call, and build their requests.
+
+A test checks each route against the server's OpenAPI description. A route is not repeatable if a
+second request could fail because of the first, or could undo or duplicate a change.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+from urllib.parse import quote
+
+from molecule.client.failover import ApiRequest
+
+PREFIX: Final = "/api/v1/"
+_PARAMETER: Final = re.compile(r"{\w+}")
+_SLOW_S: Final = 60.0
+"""Extra timeout for a route that reads a whole repository, probes hosts or builds a file."""
+
+
+class Route(NamedTuple):
+    """A method and a path template under `PREFIX`, with the defaults of `ApiRequest`."""
+
+    method: str
+    template: str
+    is_repeatable: bool = True
+    wait_s: float = 0.0
+    is_download: bool = False
+
+    @property
+    def verb(self) -> str:
+        """The last segment of an action's path, such as `pause`."""
+        return self.template.rpartition("/")[2]
+
+    def path(self, *names: str) -> str:
+        """Return the path with one escaped name for each parameter, in the template's order."""
+        first, *literals = _PARAMETER.split(self.template)
+        parts = (quote(name, safe="") + text for name, text in zip(names, literals, strict=True))
+        return PREFIX + first + "".join(parts)
+
+    def request(
+        self,
+        action: str,
+        *names: str,
+        query: Mapping[str, str] | None = None,
+        body: Any = None,
+        key: str = "",
+        is_key_generated: bool = False,
+        wait_s: float = 0.0,
+    ) -> ApiRequest:
+        """Build a request. `action` is the user's intent as shown in error messages."""
+        return ApiRequest(
+            action,
+            self.method,
+            self.path(*names),
+            query or {},
+            body,
+            key,
+            self.wait_s + wait_s,
+            self.is_repeatable,
+            is_key_generated,
+            self.is_download,
+        )
+
+
+# Health probes and metrics, which are outside `PREFIX`
+LIVENESS_PATH = "/livez"
+READINESS_PATH = "/readyz"
+METRICS_PATH = "/metrics"
+
+# Executions
+SUBMIT = Route("POST", "executions")
+SUBMIT_BATCH = Route("POST", "executions:batch")
+LIST_EXECUTIONS = Route("GET", "executions")
+GET_EXECUTION = Route("GET", "executions/{execution}")
+GET_RESULT = Route("GET", "executions/{execution}/result")
+GET_TIMELINE = Route("GET", "executions/{execution}/timeline")
+GET_PROGRESS = Route("GET", "executions/{execution}/progress")
+EXPORT_REJECTED_ROWS = Route(
+    "GET", "executions/{execution}/rejected-rows", wait_s=_SLOW_S, is_download=True
+)
+EXPLAIN_EXECUTION = Route("GET", "executions/{execution}/why")
+SEND_SIGNAL = Route("POST", "executions/{execution}/signals/{name}")
+RETRY_EXECUTION = Route("POST", "executions/{execution}/retry")
+CANCEL_EXECUTION = Route("POST", "executions/{execution}/cancel", is_repeatable=False)
+RESOLVE_EXECUTION = Route("POST", "executions/{execution}/resolve", is_repeatable=False)
+RELEASE_EXECUTION = Route("POST", "executions/{execution}/release", is_repeatable=False)
+FAIL_EXECUTION = Route("POST", "executions/{execution}/fail", is_repeatable=False)
+LIST_APPROVALS = Route("GET", "approvals")
+GET_APPROVAL = Route("GET", "approvals/{approval}")
+DECIDE_APPROVAL = Route("POST", "approvals/{approval}/decision")
+LIST_DEAD_LETTERS = Route("GET", "deadletters")
+GET_DEAD_LETTER = Route("GET", "deadletters/{dead_letter}")
+DISCARD_DEAD_LETTER = Route("POST", "deadletters/{dead_letter}/discard")
+REDRIVE_DEAD_LETTER = Route("POST", "deadletters/{dead_letter}/redrive")
+LIST_BULK_ACTIONS = Route("GET", "bulk-actions")
+START_BULK_ACTION = Route("POST", "bulk-actions")
+GET_BULK_ACTION = Route("GET", "bulk-actions/{bulk}")
+LIST_BULK_ITEMS = Route("GET", "bulk-actions/{bulk}/items")
+STOP_BULK_ACTION = Route("POST", "bulk-actions/{bulk}/stop")
+
+# Processes and deployments
+APPLY = Route("POST", "apply", wait_s=_SLOW_S)
+PLAN_APPLY = Route("POST", "apply/plan", wait_s=_SLOW_S)
+LIST_PROCESSES = Route("GET", "processes")
+GET_PROCESS = Route("GET", "processes/{process}")
+DELETE_PROCESS = Route("DELETE", "processes/{process}", wait_s=_SLOW_S)
+PLAN_DELETE_PROCESS = Route("GET", "processes/{process}/delete-plan", wait_s=_SLOW_S)
+GET_VERSION = Route("GET", "processes/{process}/versions/{version}")
+DRY_RUN = Route("POST", "processes/{process}/dry-run")
+PROMOTE = Route("POST", "processes/{process}/promote", is_repeatable=False, wait_s=_SLOW_S)
+ROLL_BACK = Route("POST", "processes/{process}/rollback", is_repeatable=False, wait_s=_SLOW_S)
+PAUSE_PROCESS = Route("POST", "processes/{process}/pause")
+FREEZE_PROCESS = Route("POST", "processes/{process}/freeze")
+STOP_PROCESS = Route("POST", "processes/{process}/stop", is_repeatable=False)
+RESUME_PROCESS = Route("POST", "processes/{process}/resume")
+SET_LOG_LEVEL = Route("POST", "processes/{process}/log-level")
+RELEASE_KEY = Route("POST", "processes/{process}/settle-key", is_repeatable=False)
+LIST_DEPLOYMENTS = Route("GET", "deployments")
+LIST_PROMOTIONS = Route("GET", "promotions")
+GET_PROMOTION = Route("GET", "promotions/{promotion}")
+APPROVE_PROMOTION = Route("POST", "promotions/{id}/approve", is_repeatable=False, wait_s=_SLOW_S)
+REJECT_PROMOTION = Route("POST", "promotions/{id}/reject", is_repeatable=False, wait_s=_SLOW_S)
+WITHDRAW_PROMOTION = Route("POST", "promotions/{id}/withdraw", is_repeatable=False, wait_s=_SLOW_S)
+
+# Environments
+LIST_ENVIRONMENTS = Route("GET", "environments")
+GET_ENVIRONMENT = Route("GET", "environments/{environment}")
+EXPORT_ENVIRONMENT = Route("GET", "environments/{environment}/files", wait_s=_SLOW_S)
+SET_QUOTA = Route("POST", "environments/{environment}/quota")
+SET_PROMOTION_RULE = Route("POST", "environments/{environment}/promotion-rule")
+GET_ENCRYPTION = Route("GET", "environments/{environment}/encryption")
+ENABLE_ENCRYPTION = Route("PUT", "environments/{environment}/encryption")
+GET_ALLOW_LIST = Route("GET", "environments/{environment}/outbound")
+SET_ALLOW_LIST = Route("PUT", "environments/{environment}/outbound")
+CLEAR_ALLOW_LIST = Route("DELETE", "environments/{environment}/outbound")
+EXTEND_ALLOW_LIST = Route("POST", "environments/{environment}/outbound/allow")
+
+# Triggers, queues and tables
+LIST_TRIGGERS = Route("GET", "triggers")
+GET_TRIGGER = Route("GET", "triggers/{environment}/{process}")
+PAUSE_TRIGGER = Route("POST", "triggers/{environment}/{process}/pause")
+RESUME_TRIGGER = Route("POST", "triggers/{environment}/{process}/resume")
+FIRE_TRIGGER = Route("POST", "triggers/{environment}/{process}/fire", is_repeatable=False)
+REWIND_TRIGGER = Route("POST", "triggers/{environment}/{process}/rewind", is_repeatable=False)
+LIST_QUEUES = Route("GET", "queues")
+LIST_QUEUE_ITEMS = Route("GET", "queues/{environment}/{queue}")
+PAUSE_QUEUE = Route("POST", "queues/{environment}/{queue}/pause")
+RESUME_QUEUE = Route("POST", "queues/{environment}/{queue}/resume")
+PURGE_QUEUE = Route("POST", "queues/{environment}/{queue}/purge", is_repeatable=False)
+LIST_TABLES = Route("GET", "tables")
+LIST_ROWS = Route("GET", "tables/{environment}/{table}")
+GET_ROW = Route("GET", "tables/{environment}/{table}/{key}")
+PUT_ROW = Route("PUT", "tables/{environment}/{table}/{key}", is_repeatable=False)
+DELETE_ROW = Route("DELETE", "tables/{environment}/{table}/{key}", is_repeatable=False)
+
+# Connections and credentials
+LIST_CONNECTIONS = Route("GET", "connections")
+GET_CONNECTION = Route("GET", "connections/{environment}/{connection}")
+TEST_CONNECTION = Route("POST", "connections/{environment}/{connection}/test")
+PAUSE_CONNECTION = Route("POST", "connections/{environment}/{connection}/pause")
+RESUME_CONNECTION = Route("POST", "connections/{environment}/{connection}/resume")
+TRIP_CONNECTION = Route("POST", "connections/{environment}/{connection}/trip")
+RESET_CONNECTION = Route("POST", "connections/{environment}/{connection}/reset")
+LIMIT_CONNECTION = Route("POST", "connections/{environment}/{connection}/limit")
+GET_NETWORK = Route("GET", "network", wait_s=_SLOW_S)
+PROBE_NETWORK = Route("POST", "network/probe", wait_s=_SLOW_S)
+LIST_CREDENTIALS = Route("GET", "credentials")
+ROTATE_MASTER_KEY = Route("POST", "credentials/wrap")
+SET_CREDENTIAL = Route("PUT", "credentials/{environment}/{name}", is_repeatable=False)
+DELETE_CREDENTIAL = Route("DELETE", "credentials/{environment}/{name}", is_repeatable=False)
+SET_SITE_CREDENTIAL = Route(
+    "PUT", "credentials/{environment}/{name}/sites/{site}", is_repeatable=False
+)
+DELETE_SITE_CREDENTIAL = Route(
+    "DELETE", "credentials/{environment}/{name}/sites/{site}", is_repeatable=False
+)
+
+# Alerts and notification routes
+LIST_ALERTS = Route("GET", "alerts")
+GET_ALERT = Route("GET", "alerts/{alert}")
+ACKNOWLEDGE_ALERT = Route("POST", "alerts/{alert}/acknowledge")
+SILENCE_ALERT = Route("POST", "alerts/{alert}/silence", is_repeatable=False)
+END_SILENCE = Route("DELETE", "alerts/silences/{silence}", is_repeatable=False)
+TEST_ALERT = Route("POST", "alerts/test", is_repeatable=False)
+LIST_NOTIFICATION_ROUTES = Route("GET", "routes")
+GET_NOTIFICATION_ROUTE = Route("GET", "routes/{environment}/{route}")
+TEST_NOTIFICATION_ROUTE = Route("POST", "routes/{environment}/{route}/test", is_repeatable=False)
+
+# The cluster and its nodes
+GET_CLUSTER = Route("GET", "cluster")
+LIST_CHANGES = Route("GET", "cluster/changes")
+SET_MAINTENANCE = Route("POST", "cluster/maintenance")
+TRANSFER_LEADERSHIP = Route("POST", "cluster/transfer")
+CREATE_JOIN_TOKEN = Route("POST", "cluster/tokens")
+GET_CA = Route("GET", "cluster/authority")
+CHECK_JOIN = Route("POST", "cluster/preflight")
+JOIN = Route("POST", "cluster/join")
+ADMIT_NODE = Route("POST", "cluster/admit/{node}")
+REMOVE_NODE = Route("POST", "cluster/leave/{node}", wait_s=30)
+GET_BACKUP = Route("GET", "cluster/backup")
+START_BACKUP = Route("POST", "cluster/backup", is_repeatable=False)
+LIST_HELD_WORK = Route("GET", "cluster/held")
+RELEASE_HELD_WORK = Route("POST", "cluster/release/{process}")
+LIST_POSTMORTEMS = Route("GET", "cluster/postmortems")
+GET_POSTMORTEM = Route("GET", "cluster/postmortems/{postmortem}")
+LIST_NODES = Route("GET", "nodes")
+GET_NODE = Route("GET", "nodes/{node}")
+PLAN_DRAIN = Route("GET", "nodes/{node}/drain-plan")
+DRAIN_NODE = Route("POST", "nodes/{node}/drain")
+UNDRAIN_NODE = Route("POST", "nodes/{node}/undrain")
+GET_CHECKUP = Route("GET", "checkup")
+LIST_CERTIFICATES = Route("GET", "certificates")
+GET_RETENTION = Route("GET", "retention")
+PURGE_EXECUTIONS = Route("POST", "retention/purge")
+GET_UPGRADE = Route("GET", "upgrade")
+CHECK_UPGRADE = Route("GET", "upgrade/preflight", wait_s=_SLOW_S)
+FINALIZE_UPGRADE = Route("POST", "upgrade/finalize")
+
+# Access control
+LOG_IN = Route("POST", "auth/login")
+LOG_OUT = Route("POST", "auth/logout")
+GET_CALLER = Route("GET", "auth/whoami")
+GET_LOGIN_METHODS = Route("GET", "auth/methods")
+START_DEVICE_LOGIN = Route("POST", "auth/oidc/device")
+POLL_DEVICE_LOGIN = Route("POST", "auth/oidc/device/token")
+LIST_SESSIONS = Route("GET", "sessions")
+REVOKE_SESSION = Route("DELETE", "sessions/{session}", is_repeatable=False)
+LIST_TOKENS = Route("GET", "tokens")
+CREATE_TOKEN = Route("POST", "tokens", is_repeatable=False)
+REVOKE_TOKEN = Route("DELETE", "tokens/{token}", is_repeatable=False)
+LIST_USERS = Route("GET", "users")
+CREATE_USER = Route("POST", "users", is_repeatable=False)
+GET_USER = Route("GET", "users/{user}")
+DELETE_USER = Route("DELETE", "users/{user}", is_repeatable=False)
+SET_PASSWORD = Route("PUT", "users/{user}/password", is_repeatable=False)
+DISABLE_USER = Route("POST", "users/{user}/disable")
+ENABLE_USER = Route("POST", "users/{user}/enable")
+LIST_ROLES = Route("GET", "roles")
+GET_ROLE = Route("GET", "roles/{role}")
+PUT_ROLE = Route("PUT", "roles/{role}")
+DELETE_ROLE = Route("DELETE", "roles/{role}", is_repeatable=False)
+EXPORT_ROLES = Route("GET", "role-definitions")
+APPLY_ROLES = Route("POST", "role-definitions")
+LIST_GRANTS = Route("GET", "grants")
+GRANT_ROLE = Route("POST", "grants")
+REVOKE_GRANT = Route("POST", "grants/revoke", is_repeatable=False)
+CHECK_PERMISSION = Route("GET", "permissions/{permission}")
+LIST_AUDIT_RECORDS = Route("GET", "audit")
+VERIFY_AUDIT_LOG = Route("GET", "audit/verify")
+EXPORT_AUDIT_LOG = Route("GET", "audit/export")
+
+# Hubs and sites
+LIST_SITES = Route("GET", "sites")
+ADD_SITE = Route("POST", "sites", is_repeatable=False)
+GET_SITE = Route("GET", "sites/{site}")
+REMOVE_SITE = Route("DELETE", "sites/{site}", is_repeatable=False)
+LABEL_SITE = Route("POST", "sites/{site}/labels")
+CONNECT_TO_HUB = Route("PUT", "uplink")
+DISCONNECT_FROM_HUB = Route("DELETE", "uplink", is_repeatable=False)
+ATTACH_SITES = Route("PUT", "environments/{environment}/sites", wait_s=_SLOW_S)
+DETACH_SITES = Route("DELETE", "environments/{environment}/sites", is_repeatable=False)
+GET_ROLLOUT = Route("GET", "environments/{environment}/rollout")
+RESUME_ROLLOUT = Route("POST", "environments/{environment}/rollout/resume", is_repeatable=False)
+LIST_SITE_EXECUTIONS = Route("GET", "site-executions")
+LIST_SITE_ALERTS = Route("GET", "site-alerts")
+LIST_SITE_USAGE = Route("GET", "site-usage")
+LIST_OUTBOXES = Route("GET", "site-outbox")
+PURGE_OUTBOX = Route(
+    "POST", "site-outbox/{environment}/{site}/{to_environment}/{process}/purge", is_repeatable=False
+)
