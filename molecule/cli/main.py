@@ -7,7 +7,8 @@ none of them.
 import io
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
+from importlib.metadata import Distribution
 from itertools import pairwise
 from pathlib import Path
 from typing import Final, TextIO
@@ -16,7 +17,6 @@ from cyclopts import App, Group, Parameter
 from cyclopts.exceptions import CycloptsError, MissingArgumentError
 
 from molecule import __version__
-from molecule.cli import ansible_conflict
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_error
 from molecule.client.errors import ContextError
 from molecule.model.errors import MoleculeError
@@ -316,7 +316,7 @@ def main(tokens: Sequence[str] | None = None) -> int:
 
 def _run(tokens: list[str]) -> int:
     try:
-        ansible_conflict.check_not_installed()
+        check_ansible_conflict()
         result = app(tokens, exit_on_error=False, print_error=False)
         sys.stdout.flush()
     except Failure as failure:
@@ -338,6 +338,19 @@ def _run(tokens: list[str]) -> int:
     except Exception as error:  # noqa: BLE001 - report our own bug as a message
         return _report_failure(_unexpected_failure(error, tokens))
     return int(result) if isinstance(result, int) else ExitCode.DONE
+
+
+def check_ansible_conflict(
+    discover: Callable[..., Iterable[object]] = Distribution.discover,
+) -> None:
+    """Raise `Failure` if Ansible's Molecule is installed, because its files mix with ours."""
+    if any(True for _ in discover(name="molecule")):
+        raise Failure(
+            "Ansible's Molecule is installed in the same Python environment",
+            why="both are imported as `molecule`, so neither works reliably",
+            hint="install molecule-runtime in a separate virtual environment",
+            code=ExitCode.WRONG_USAGE,
+        )
 
 
 def _ensure_streams() -> None:

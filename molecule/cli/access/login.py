@@ -1,15 +1,18 @@
 """The `molecule login`, `logout` and `whoami` commands."""
 
+import json
 import os
 import sys
-from collections.abc import Mapping
+import tempfile
+import time
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
+from urllib.parse import quote, urlsplit
 
 from cyclopts import Parameter
 
-from molecule.cli.access import device_login, login_files
 from molecule.cli.access.password_input import read_password
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ClusterClient
@@ -19,6 +22,10 @@ from molecule.client import context_file, routes
 from molecule.client.context_file import TOKEN_VARIABLE, Context
 
 WHO_AM_I: Final = routes.GET_CALLER.request("identify the caller")
+_DEVICE_ACTION: Final = "sign in through the identity provider"
+_DEVICE_RETRY_HINT: Final = "molecule login --oidc"
+_SLOW_DOWN_MS: Final = 5_000
+_INTERVAL_MS_MIN: Final = 1_000
 
 
 def login(
@@ -46,11 +53,11 @@ def login(
         replace(context, bearer=""), reason=shared.reason, site=shared.site
     ) as cluster:
         session = dict(
-            device_login.sign_in(cluster) if oidc else _sign_in_with_password(cluster, user)
+            sign_in_with_device_code(cluster) if oidc else _sign_in_with_password(cluster, user)
         )
     if url:
-        context = login_files.save_context(context, shared.context)
-    login_files.save_session(context, session.pop("token"))
+        context = _save_context(context, shared.context)
+    save_session(context, session.pop("token"))
     output.show(session, form=shared.output)
     if os.environ.get(TOKEN_VARIABLE):
         output.print_status(f"{TOKEN_VARIABLE} is set, and overrides this session until unset")
@@ -128,3 +135,59 @@ def _sign_in_with_password(cluster: ClusterClient, user: str) -> Mapping[str, An
             failure.then = f"try again, or ask an administrator to run: molecule user passwd {user}"
         raise
     return session
+
+
+def sign_in_with_device_code(
+    cluster: ClusterClient, *, sleep: Callable[[float], None] = time.sleep
+) -> Mapping[str, Any]:
+    """Sign in at the OIDC provider with a device code (RFC 8628), and return the session."""
+    started = cluster.request(routes.START_DEVICE_LOGIN.request(_DEVICE_ACTION)).value
+    output.print_status(f"open {started['url']}")
+    output.print_status(f"and confirm the code {started['user_code']}")
+    poll = routes.POLL_DEVICE_LOGIN.request(
+        _DEVICE_ACTION, body={"device_code": started["device_code"]}
+    )
+    left_ms, interval_ms = started["expires_in_ms"], max(started["interval_ms"], _INTERVAL_MS_MIN)
+    while left_ms > 0:
+        sleep(interval_ms / 1000)
+        left_ms -= interval_ms
+        try:
+            session = dict(cluster.request(poll).value)
+        except Failure as failure:
+            if failure.problem in ("unauthenticated", "forbidden"):
+                failure.then = f"start again with: {_DEVICE_RETRY_HINT}"
+            raise
+        state = session.pop("state")
+        if state == "signed_in":
+            return session
+        if state == "slow_down":
+            interval_ms += _SLOW_DOWN_MS
+    raise Failure("the code expired before it was confirmed", hint=_DEVICE_RETRY_HINT)
+
+
+def save_session(context: Context, secret: str) -> None:
+    """Store a session next to its context file."""
+    _write_private(context_file.login_path(Path(context.source)), secret.encode())
+
+
+def _save_context(context: Context, path: Path | None) -> Context:
+    """Store a context and its CA certificate at `path`, or else as the user's default context."""
+    default = context_file.user_context_path()
+    cluster = quote(urlsplit(context.urls[0]).netloc.replace(":", "_"), safe="")
+    target = path or default.parent / "clusters" / cluster / default.name
+    target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    ca = target.with_name(f"{target.name}.ca")
+    _write_private(ca, context.ca.read_bytes())
+    _write_private(target, json.dumps({"urls": context.urls, "ca": ca.name}, indent=2).encode())
+    if path is None:
+        default.unlink(missing_ok=True)
+        default.symlink_to(target.relative_to(default.parent))
+    return context_file.load(target)
+
+
+def _write_private(path: Path, content: bytes) -> None:
+    """Replace a file atomically with one that only its owner can read."""
+    descriptor, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+    with os.fdopen(descriptor, "wb") as file:
+        file.write(content)
+    Path(temporary).replace(path)

@@ -1,14 +1,15 @@
 """Print the result of `apply --plan`: the changes, their effects, and anything missing."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.cli.authoring import placement_output, plan_destinations, undeploy
+from molecule.cli.authoring import undeploy
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode
 
 _PROCESS_COLUMNS: Final = ("process", "change", "version", "was", "trigger", "listener")
 _EFFECT_COLUMNS: Final = ("process", "step", "type", "effect", "connection", "address")
+_DESTINATION_COLUMNS: Final = ("process", "setting", "destination", "change")
 
 
 def show(plan: Mapping[str, Any], *, form: output.OutputFormat) -> int:
@@ -34,9 +35,9 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
     if touched:
         print("\nsteps with effects:")
         output.print_table(touched, _EFFECT_COLUMNS)
-    plan_destinations.show(plan.get("destinations", ()))
-    plan_destinations.show_sites(plan.get("sites", ()))
-    placement_output.print_advice(plan.get("placement", ()))
+    print_destinations(plan.get("destinations", ()))
+    _print_sites(plan.get("sites", ()))
+    print_placement_advice(plan.get("placement", ()))
     missing = [(entry["process"], text) for entry in processes for text in entry["missing"]]
     if missing:
         print("\nmissing:")
@@ -81,3 +82,68 @@ def _transition(before: str, after: str) -> str:
 
 def _value(value: Any) -> str:
     return "(absent)" if value is None else output.json_line(value)
+
+
+def _print_sites(sites: Sequence[Mapping[str, Any]]) -> None:
+    """Print the sites that the change would reach, and the destinations at each."""
+    if sites:
+        print(f"\nsites: {', '.join(site['site'] for site in sites)}")
+        rows = [{**entry, "site": site["site"]} for site in sites for entry in site["destinations"]]
+        print_destinations(rows, "destinations at sites", ("site", *_DESTINATION_COLUMNS))
+
+
+def print_destinations(
+    destinations: Sequence[Mapping[str, Any]],
+    title: str = "destinations",
+    columns: Sequence[str] = _DESTINATION_COLUMNS,
+) -> None:
+    """Print a table of destinations, in which those that the environment lacks are marked."""
+    if not destinations:
+        return
+    rows = [
+        {
+            **entry,
+            "destination": _destination_label(entry),
+            "change": "NEW" if entry["is_new"] else "",
+        }
+        for entry in destinations
+    ]
+    new = {(row.get("site"), row["destination"]) for row in rows if row["is_new"]}
+    print(f"\n{title} ({len(new) or 'none'} new):")
+    output.print_table(rows, columns)
+
+
+def _destination_label(entry: Mapping[str, Any]) -> str:
+    name: str = entry["name"]
+    if entry["kind"] != "host":
+        return f"{entry['kind']}:{name}"
+    host = f"[{name}]" if ":" in name else name
+    return f"{host}:{entry['port']}" if entry["port"] else host
+
+
+def print_placement_advice(advice: Sequence[Mapping[str, Any]]) -> None:
+    """Print each process's network problems, and where it would run better."""
+    if advice:
+        print("\nplacement warnings:")
+    for entry in advice:
+        for line in _advice_lines(entry):
+            print(f"  {entry['process']}: {output.escape_control_characters(line)}")
+
+
+def _advice_lines(entry: Mapping[str, Any]) -> Iterator[str]:
+    locations: dict[tuple[str, str, str], list[str]] = {}
+    for problem in entry["problems"]:
+        key = (problem["destination"], problem["kind"], problem["detail"])
+        locations.setdefault(key, []).append(problem["location"])
+    for (destination, kind, detail), names in locations.items():
+        yield f"{destination} is {kind} from {', '.join(names)} ({detail})"
+    better = ", ".join(entry["better"])
+    if entry["suggestion"]:
+        yield f"it would run better on {better}; under options, set {entry['suggestion']}"
+    elif better:
+        yield (
+            f"it would run better on {better}, which no zone or label selects; add a label there "
+            "and name it in options.placement.require"
+        )
+    else:
+        yield "no other placement is known to be better"

@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from molecule.cli import ansible_conflict, main
+from molecule.cli import main
 from molecule.cli.client import api_client
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 from tests.fakes.reused_application import reused_application
@@ -91,7 +91,7 @@ def shell(
     (tmp_path / ".molecule" / "context.json").write_text(json.dumps(context))
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("MOLECULE_CONTEXT", raising=False)
-    monkeypatch.setattr(ansible_conflict, "check_not_installed", lambda: None)
+    monkeypatch.setattr(main, "check_ansible_conflict", lambda: None)
     real = api_client.ClusterClient.__init__
     monkeypatch.setattr(
         api_client.ClusterClient,

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from molecule.cli.access import device_login
+from molecule.cli.access.login import sign_in_with_device_code
 from molecule.cli.client.api_client import ApiResponse
 from molecule.cli.client.failures import Failure
 
@@ -25,10 +25,10 @@ def cluster(*states):
 def test_polling_slows_down_when_asked():
     pauses = []
     client = cluster("authorization_pending", "slow_down", "signed_in")
-    assert device_login.sign_in(client, sleep=pauses.append) == {"user": "anna"}
+    assert sign_in_with_device_code(client, sleep=pauses.append) == {"user": "anna"}
     assert pauses == [5, 5, 10]
 
 
 def test_polling_ends_when_the_code_expires():
     with pytest.raises(Failure, match="the code expired"):
-        device_login.sign_in(cluster(*["authorization_pending"] * 4), sleep=lambda _s: None)
+        sign_in_with_device_code(cluster(*["authorization_pending"] * 4), sleep=lambda _s: None)

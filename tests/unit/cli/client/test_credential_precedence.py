@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.cli.access import login_files
+from molecule.cli.access import login
 from molecule.client import context_file
 from molecule.client.errors import ContextError
 
@@ -20,7 +20,7 @@ def path(tmp_path, monkeypatch):
 
 
 def test_a_session_takes_precedence_without_replacing_the_token_file(path, monkeypatch):
-    login_files.save_session(context_file.load(path), "session")
+    login.save_session(context_file.load(path), "session")
     assert context_file.load(path).token() == "session"
     assert path.with_name("admin-token").read_text() == "admin"
     monkeypatch.setenv("MOLECULE_TOKEN", "ci\n")

@@ -7,9 +7,9 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from molecule.cli import ansible_conflict
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import serve
+from molecule.cli.main import check_ansible_conflict
 from molecule.model.errors import Finding, InvalidProcess, Unavailable
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
@@ -293,7 +293,7 @@ def test_fault_of_ours_is_told_without_a_traceback(
 
 def test_ansible_s_tool_in_the_same_environment_is_refused() -> None:
     with pytest.raises(Failure) as refused:
-        ansible_conflict.check_not_installed(lambda **_: iter([object()]))
+        check_ansible_conflict(lambda **_: iter([object()]))
 
     assert refused.value.text() == (
         "error: Ansible's Molecule is installed in the same Python environment\n"
@@ -303,7 +303,7 @@ def test_ansible_s_tool_in_the_same_environment_is_refused() -> None:
 
 
 def test_our_own_distribution_is_not_taken_for_the_rival() -> None:
-    ansible_conflict.check_not_installed()
+    check_ansible_conflict()
 
 
 TLS = "tls: {ca: ca.pem, certificate: n.pem, key: n.key}\nadmin_token_file: token\n"

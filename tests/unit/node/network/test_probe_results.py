@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from molecule.cli.authoring import placement_output
+from molecule.cli.authoring import plan_output
 from molecule.model.network.dependencies import Dependent, Endpoint
 from molecule.model.network.placement_advice import Location, Placement, advise
 from molecule.model.network.probes import BATCH_MAX, ProbeResult
@@ -54,7 +54,7 @@ def test_a_plan_prints_problems_once_with_the_suggestion(capsys):
     locations = [Location(name, {"erp": DOWN}) for name in ("n1", "n2")]
     locations.append(Location("n3", {"erp": OK}, "plant"))
     advice = advise("orders", Placement(), ["erp"], locations, far_us=1)
-    placement_output.print_advice([advice.model_dump()])
+    plan_output.print_placement_advice([advice.model_dump()])
     assert capsys.readouterr().out.splitlines()[2:] == [
         "  orders: erp is unreachable from n1, n2 (tcp: timed out)",
         '  orders: it would run better on n3; under options, set placement: {zone: "plant"}',

@@ -1,7 +1,7 @@
 """`apply --plan` lists destinations, and flags those that the environment does not use yet."""
 
 from molecule.api.schemas.versions import DestinationShape
-from molecule.cli.authoring import plan_destinations
+from molecule.cli.authoring import plan_output
 from tests.adapters.node.deployment_site import DEV, ORDERS, Site
 
 
@@ -16,7 +16,7 @@ async def test_a_destination_is_new_until_it_is_deployed(node, capsys):
     plan = await site.plan()
     assert rows(plan) == [("orders", "desk.dev", 443, True)]
     assert set(plan["destinations"][0]) == set(DestinationShape.model_fields)
-    plan_destinations.show(plan["destinations"])
+    plan_output.print_destinations(plan["destinations"])
     printed = " ".join(capsys.readouterr().out.split())
     assert printed.startswith("destinations (1 new):")
     assert printed.endswith("orders connections.desk desk.dev:443 NEW")
