@@ -2,18 +2,29 @@
 
 import asyncio
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import httpx2
 import pytest
+from cyclopts import App
 
 from molecule.cli import main
 from molecule.cli.client import api_client
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 from tests.fakes.reused_application import reused_application
 from tests.fakes.virtual_time import VirtualTime
+
+
+def commands(parent: App = main.app, path: tuple[str, ...] = ()) -> Iterator[tuple[str, App]]:
+    """Yield the full name and the parser of every command, which imports all their modules."""
+    for name in parent:
+        if not name.startswith("-"):
+            child = parent[name]
+            if child.default_command is not None:
+                yield " ".join((*path, name)), child
+            yield from commands(child, (*path, name))
 
 
 class NodeTransport(httpx2.BaseTransport):

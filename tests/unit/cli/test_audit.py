@@ -5,17 +5,9 @@ import inspect
 import pytest
 
 from molecule.cli.client.options import CommonOptions
-from molecule.cli.main import app, main
+from molecule.cli.main import main
 from molecule.model.encoding import audit_chain, reason_header
-
-
-def commands(parent=app, path=()):
-    for name in parent:
-        if not name.startswith("-"):
-            child = parent[name]
-            if child.default_command is not None:
-                yield " ".join((*path, name)), child
-            yield from commands(child, (*path, name))
+from tests.unit.cli.conftest import commands
 
 
 def test_every_command_with_a_cluster_client_accepts_a_reason():

@@ -9,31 +9,24 @@ from pathlib import Path
 import pytest
 
 from molecule.cli import main
-from tests.unit.cli.conftest import Shell
-
-LEAVES = [
-    *(["execution", verb] for verb in ("submit", "list", "show", "timeline", "follow")),
-    *(["execution", verb] for verb in ("cancel", "resolve", "release", "fail", "retry", "signal")),
-    *([noun, verb] for noun in ("process", "deadletter", "node") for verb in ("list", "show")),
-    *(["approval", verb] for verb in ("list", "show", "approve", "reject", "decide")),
-    ["cluster", "status"],
-    *(["deadletter", verb] for verb in ("discard", "redrive")),
-    *([verb] for verb in ("apply", "serve", "version", "up", "down", "demo")),
-]
+from tests.unit.cli.conftest import Shell, commands
 
 
-@pytest.mark.parametrize("tokens", LEAVES, ids=" ".join)
-def test_every_command_explains_itself(shell: Shell, tokens: list[str]) -> None:
-    result = shell.run(*tokens, "--help")
+def test_every_command_explains_itself(shell: Shell) -> None:
+    parsers = dict(commands())
 
-    assert result.code == 0
-    assert f"molecule {' '.join(tokens)}" in result.stdout
+    assert {"version", "execution submit", "site outbox purge"} <= parsers.keys()
+    for name, parser in parsers.items():
+        result = shell.run(*name.split(), "--help")
+        assert (result.code, bool(parser.help)) == (0, True), name
+        assert f"molecule {name}" in result.stdout
 
 
 def test_help_lists_every_command(shell: Shell) -> None:
+    groups = {name.split()[0] for name, _ in commands()}
     result = shell.run("--help")
 
-    assert all(f"│ {leaf[0]} " in result.stdout for leaf in LEAVES)
+    assert [name for name in groups if f"│ {name} " not in result.stdout] == []
 
 
 def test_help_imports_no_command_and_nothing_heavy() -> None:
