@@ -13,6 +13,7 @@ from molecule.node.access.audit import submissions
 from molecule.node.access.audit.auditor import AuditedRequest, Auditor
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.payloads.declared_queues import UNDECLARED
 from molecule.node.access.payloads.payload_guard import PayloadGuard, reveals_payloads
 from molecule.node.operation_handlers import View
 from molecule.wire.v1 import door_pb2 as d
@@ -52,6 +53,8 @@ class RequestGuard:
     async def audited(self, call: ApiCall) -> AsyncIterator[AuditedRequest]:
         """Record the outcome of the block in the audit log. The block sets the actor."""
         request = AuditedRequest(call)
+        if await self.payloads.names_undeclared_queue(call):
+            request.target = f"{call.name.partition('/')[0][:63]}/{UNDECLARED}"
         async with self.auditor.observe(request) if self.auditor else contextlib.nullcontext():
             yield request
 

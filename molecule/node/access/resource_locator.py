@@ -8,6 +8,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import bulk_actions
+from molecule.node.access.payloads.declared_queues import DeclaredNames, DeclaredQueues
 from molecule.storage.state_store import StateStore
 
 _ID_DIGITS_MAX: Final = 18
@@ -16,9 +17,18 @@ _ID_DIGITS_MAX: Final = 18
 class ResourceLocator:
     """Looks up resources in this node's replica. A lookup returns None for an unknown name."""
 
-    def __init__(self, state: Callable[[], ClusterState], store: StateStore) -> None:
-        self.state, self._store = state, store
+    def __init__(
+        self,
+        state: Callable[[], ClusterState],
+        store: StateStore,
+        queues: DeclaredQueues | None = None,
+    ) -> None:
+        self.state, self._store, self._queues = state, store, queues
         self._bulks: dict[tuple[str, int], frozenset[Resource]] = {}
+
+    async def declared_queues(self) -> DeclaredNames:
+        """Return the names of queues that were not computed from documents."""
+        return await self._queues.names() if self._queues else DeclaredNames()
 
     async def execution(self, name: str) -> Resource | None:
         """Return the process of an active or finished execution."""

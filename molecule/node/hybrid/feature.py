@@ -8,7 +8,9 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
+from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.access.record_store import RecordStore
+from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.hybrid.link.status import LinkStates
 from molecule.node.hybrid.local_api import LocalApi
@@ -51,6 +53,11 @@ class HybridContext:
     api: LocalApi
     residency: Residency
     link_states: LinkStates = field(default_factory=LinkStates)
+
+    def declared_queues(self) -> DeclaredQueues:
+        """Return a new reader of the queue names that are metadata."""
+        packages = StoredPackages(state=self.state, store=self.store, payloads=self.payloads)
+        return DeclaredQueues(self.state, packages.read)
 
     def state(self) -> ClusterState:
         """Return this node's replica of the cluster state."""

@@ -8,10 +8,11 @@ import asyncio
 import contextlib
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol
 
+from molecule.cluster.rules.data import site_streams
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
@@ -19,6 +20,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import site_outbox_views
 from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState, WaitReason
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.clocks import aligned_timers
 from molecule.node.leader import trigger_health
 from molecule.raft.model.configuration import Configuration
@@ -109,6 +111,7 @@ class ClusterMetricsCollector:
         group: RaftGroup,
         dead_letters: DeadLetterStore,
         triggers: Callable[[], p.TriggersReply],
+        declared_queues: Callable[[], Awaitable[DeclaredNames]],
     ) -> None:
         self._state = state
         self._now_ms = now_ms
@@ -118,6 +121,7 @@ class ClusterMetricsCollector:
         self._group = group
         self._dead_letters = dead_letters
         self._triggers = triggers
+        self._declared_queues = declared_queues
         self._open_dead_letters: Sequence[tuple[Any, ...]] = ()
 
     async def run(self) -> None:
@@ -158,7 +162,9 @@ class ClusterMetricsCollector:
         now_ms = self._now_ms()
         counts = await _count_executions(state, now_ms)
         voters, alive = len(self._group.configuration.voters), len(self._group.voters_alive())
-        depths, oldest_s = _queue_stats(state, now_ms)
+        has_queues = state.item_queues or site_streams.outboxes(state)
+        declared = await self._declared_queues() if has_queues else DeclaredNames()
+        depths, oldest_s = _queue_stats(state, declared, now_ms)
         usage, quota = _environment_stats(state, now_ms)
         letters_oldest_s: dict[Labels, float] = defaultdict(float)
         for process, _, _, at_ms in self._open_dead_letters:
@@ -175,7 +181,7 @@ class ClusterMetricsCollector:
             environment_quota=quota,
             queue_depth=depths,
             queue_oldest_s=oldest_s,
-            **_outbox_stats(state, now_ms),
+            **_outbox_stats(state, declared, now_ms),
             letters={
                 (process, cause): count for process, cause, count, _ in self._open_dead_letters
             },
@@ -200,10 +206,13 @@ def _environment_stats(
     return usage, limits
 
 
-def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dict[Labels, float]]:
+def _queue_stats(
+    state: ClusterState, declared: DeclaredNames, now_ms: int
+) -> tuple[Counter[Labels], dict[Labels, float]]:
     """Return each queue's depth and the age of its oldest item.
 
-    A step that collects items keeps one internal queue per key. Those are reported as one queue.
+    A step that collects items keeps one internal queue per key. Those are reported as one queue,
+    and so are all queues whose names may come from documents.
     """
     depths: Counter[Labels] = Counter()
     oldest_s: dict[Labels, float] = defaultdict(float)
@@ -213,7 +222,7 @@ def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dic
             queue_label = (
                 f"{collection_timers.PREFIX}{collection.process}/{collection.step}"
                 if collection
-                else name.queue
+                else declared.label(name.queue)
             )
             labels = (name.environment, queue_label)
             depths[labels] += len(queue.items)
@@ -221,13 +230,15 @@ def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dic
     return depths, oldest_s
 
 
-def _outbox_stats(state: ClusterState, now_ms: int) -> dict[str, dict[Labels, float]]:
+def _outbox_stats(
+    state: ClusterState, declared: DeclaredNames, now_ms: int
+) -> dict[str, dict[Labels, float]]:
     """Return the outbox fields of `ClusterGauges`, for the sites with waiting or missing events."""
     depth, oldest_s, fill, missing = (defaultdict[Labels, float](float) for _ in range(4))
     for figures in site_outbox_views.list_outboxes(state, now_ms=now_ms):
         has_recent_gap = figures.missing > 0 and now_ms - figures.missing_at_ms < _GAP_SHOWN_MS
         if figures.depth or has_recent_gap:
-            labels = (figures.outbox.environment, figures.outbox.target.site)
+            labels = (figures.outbox.environment, declared.target_label(figures.outbox.target.site))
             depth[labels] += figures.depth
             _keep_older(oldest_s, labels, figures.oldest_age_ms)
             fill[labels] = max(fill[labels], figures.percent_full / 100)

@@ -8,12 +8,14 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
 from molecule.config import NodeConfig
+from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.agent.service import Agent
 from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.service import LeaderService
 from molecule.node.monitoring.alert_evaluator import AlertEvaluator
-from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector, DeadLetterStore
+from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector
 from molecule.node.monitoring.conservation_check import ConservationCheck
 from molecule.node.monitoring.gray_failure import GrayFailureMonitor
 from molecule.node.monitoring.health_monitor import HealthMonitor
@@ -22,6 +24,7 @@ from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSamp
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.raft.runtime.driver import RaftDriver
+from molecule.storage.state_store import StateStore
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -37,13 +40,13 @@ class Monitors:
         replica: Replica,
         metrics: NodeMetrics,
         parts: tuple[LeaderService, Agent, PayloadStore, Proposer],
-        voter: tuple[ClusterClock, RaftDriver, DeadLetterStore],
+        voter: tuple[ClusterClock, RaftDriver, StateStore],
         throttled: Callable[[], Mapping[tuple[str, str], float]],
         propose: Callable[[Sequence[c.Command]], Awaitable[Any]],
         send_to_worker: Callable[[w.ToWorker], None],
     ) -> None:
         leader, agent, payloads, _ = parts
-        clock, driver, dead_letters = voter
+        clock, driver, store = voter
         agent.attach_clock(clock)
         self._node_metrics = NodeMetricsCollector(
             replica=replica,
@@ -61,13 +64,15 @@ class Monitors:
             send_to_worker=send_to_worker,
         )
         metrics.processes.pids = agent.pids
+        packages = StoredPackages(state=lambda: replica.state, store=store, payloads=payloads)
         self._cluster_metrics = ClusterMetricsCollector(
             state=lambda: replica.state,
             now_ms=clock.now_ms,
             metrics=metrics,
             leads=lambda: leader.epoch is not None,
             group=driver,
-            dead_letters=dead_letters,
+            dead_letters=store,
+            declared_queues=DeclaredQueues(lambda: replica.state, packages.read).names,
             triggers=leader.triggers,
         )
         self._health = HealthMonitor(

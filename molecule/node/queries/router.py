@@ -9,8 +9,10 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
 from molecule.model.operations.base import SIGNED_IN, Operation, ReadOperation
+from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import (
@@ -61,7 +63,8 @@ class QueryRouter:
         self._age_s, self._config, self._leader = age_s, config, leader
         self.state = state
         page_size_max = config.limits.page_size_max
-        self.locator = ResourceLocator(state, store)
+        packages = StoredPackages(state=state, store=store, payloads=payloads)
+        self.locator = ResourceLocator(state, store, DeclaredQueues(state, packages.read))
         self.executions = ExecutionQueries(state=state, store=store, page_size_max=page_size_max)
         deployments = DeploymentQueries(
             state=state, triggers=triggers, confirmed_leader=self._confirmed_leader

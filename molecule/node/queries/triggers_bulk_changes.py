@@ -2,9 +2,11 @@
 
 from collections.abc import Awaitable, Callable, Mapping
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.operator_controls import BulkAction
+from molecule.cluster.state.records.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import override_views
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.operations.cluster import LIST_CHANGES
@@ -15,6 +17,9 @@ from molecule.model.operations.dead_letters import (
 )
 from molecule.model.operations.tables_queues_triggers import GET_TRIGGER, LIST_TRIGGERS
 from molecule.node.access import change_visibility, visibility
+from molecule.node.access.payloads.declared_queues import UNDECLARED, DeclaredNames
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.request_guard import current_caller
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
@@ -99,15 +104,34 @@ class OperatorControlQueries:
             raise InvalidInput(
                 "cursor must be the `next` value of the previous page", field="cursor"
             )
+        declared = await self._locator.declared_queues()
+
+        def is_visible(entry: ChangeRecord) -> bool:
+            is_match = query.get("subject", "") in _visible_subject(entry.subject, declared)
+            return is_match and change_visibility.is_visible(entry)
+
         changes = override_views.list_changes(
-            state, filters=query, limit=limit + 1, is_visible=change_visibility.is_visible
+            state, filters=query, limit=limit + 1, is_visible=is_visible
         )
-        page = changes[:limit]
+        page = [
+            {**change, "subject": _visible_subject(change["subject"], declared)}
+            for change in changes[:limit]
+        ]
         return {
             "items": page,
             "next": page[-1]["id"] if len(changes) > limit else None,
             "complete_since_ms": override_views.complete_since_ms(state),
         }
+
+
+def _visible_subject(subject: str, declared: DeclaredNames) -> str:
+    """Return the subject of a change, without a queue name that the caller may not read."""
+    head, _, queue = subject.partition("/")
+    label, _, environment = head.partition(" ")
+    if label != "queue" or queue in declared:
+        return subject
+    may_read = policy.allows(current_caller(), READ_PAYLOADS, Resource(environment))
+    return subject if may_read else f"{head}/{UNDECLARED}"
 
 
 def _trigger_view(state: ClusterState, deployment: View) -> View:

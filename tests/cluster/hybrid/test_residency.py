@@ -217,6 +217,28 @@ async def test_no_marker_leaves_a_site_by_default_even_under_failover(clinic):
     assert found_in(files_of(hub)) == set()
 
 
+async def test_a_viewer_the_metrics_and_the_audit_log_get_no_marker(lab):
+    site, queue = lab.site, f"queues/{ENVIRONMENT}/{PREFIX}queue"
+    for action in ("pause", "resume"):
+        (await site.post(f"/api/v1/{queue}/{action}", {})).raise_for_status()
+    token = (await site.post("/api/v1/tokens", {"name": "viewer", "role": "viewer"})).json()
+    viewer = {"authorization": f"Bearer {token['token']}"}
+    paths = ["executions", "queues", "site-outbox", "cluster", "cluster/changes", "failures"]
+    for execution in lab.planted.executions.values():
+        paths += [f"executions/{execution}{part}" for part in ("", "/timeline", "/steps", "/why")]
+
+    async def read(**headers: str) -> bytes:
+        responses = [await site.request("GET", f"/api/v1/{p}", headers=headers) for p in paths]
+        return b"".join(response.raise_for_status().content for response in responses)
+
+    assert found_in(await read()) >= MARKERS["business_keys"]
+    assert found_in(await read(**viewer)) == {"reason"}
+    assert (await site.request("GET", f"/api/v1/{queue}", headers=viewer)).status_code == 403
+    metrics, audit = await site.get("/metrics"), await site.get("/api/v1/audit?limit=500")
+    assert 'queue="admissions"' in metrics.text
+    assert found_in(metrics.content + audit.content) == {"reason"}
+
+
 async def test_a_search_cannot_confirm_a_guess(clinic):
     execution = clinic.planted.executions["asks"]
     for query in ("key=guess", "track.patient=guess"):

@@ -45,6 +45,8 @@ class AuditedRequest:
     call: ApiCall
     actor: Actor = ANONYMOUS
     environment: str = ""
+    target: str = ""
+    """Replaces the name in the call, if that name may contain a business key."""
     started: int = 0
     view: Mapping[str, Any] = field(default_factory=dict)
     revealed_payloads: bool = False
@@ -198,6 +200,7 @@ class Auditor:
 
     def _event(self, request: AuditedRequest, outcome: str, error: str = "") -> c.AuditEvent:
         event = event_fields.describe(request.call, request.actor, request.environment)
+        event.target = request.target or event.target
         event.outcome, event.error, event.started = outcome, error, request.started
         event.node, event.at_ms = self._node, self.writer.now_ms()
         return event

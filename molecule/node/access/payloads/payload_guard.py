@@ -14,6 +14,7 @@ from molecule.model.errors import (
     NotFound,
     StepError,
 )
+from molecule.model.naming import effect_keys
 from molecule.model.operations.cluster import GET_CLUSTER, SET_MAINTENANCE
 from molecule.model.operations.dead_letters import (
     LIST_DEAD_LETTERS,
@@ -24,9 +25,19 @@ from molecule.model.operations.dead_letters import (
 from molecule.model.operations.executions import LIST_EXECUTIONS
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tables_queues_triggers import GET_ROW, LIST_ROWS, PUT_ROW
+from molecule.model.operations.tables_queues_triggers import (
+    GET_ROW,
+    LIST_QUEUE_ITEMS,
+    LIST_QUEUES,
+    LIST_ROWS,
+    PAUSE_QUEUE,
+    PURGE_QUEUE,
+    PUT_ROW,
+    RESUME_QUEUE,
+)
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads import redaction
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.access.payloads.redaction import REDACTED
 from molecule.node.access.resource_locator import ResourceLocator, labelled_resource
 from molecule.node.operation_handlers import View
@@ -37,6 +48,7 @@ READ_PAYLOADS: Final = "payload.read"
 _CLUSTER_VIEWS: Final = (GET_CLUSTER, SET_MAINTENANCE)
 _ROW_READS: Final = (LIST_ROWS, GET_ROW)
 """Reads that are refused instead of redacted, because their names and cursors are row keys."""
+_QUEUE_OPERATIONS: Final = (LIST_QUEUE_ITEMS, PAUSE_QUEUE, RESUME_QUEUE, PURGE_QUEUE)
 _MAY_QUOTE_IN_ERRORS: Final = (REDRIVE_DEAD_LETTER, DRY_RUN, PUT_ROW)
 
 
@@ -70,9 +82,20 @@ class PayloadGuard:
             self._check_search(actor, call.operation.permission, labelled_resource(filters))
 
     async def check_download(self, actor: Actor, call: ApiCall) -> None:
-        """Raise `Denied` for a file of payloads that `actor` may not read."""
+        """Raise `Denied` for rejected rows, or a queue with a computed name, without payloads."""
+        if call.operation is LIST_QUEUE_ITEMS and await self.names_undeclared_queue(call):
+            policy.require(actor, READ_PAYLOADS, Resource(call.name.partition("/")[0]))
         if call.operation == LIST_REJECTED_ROWS and not await self._may_read_target(actor, call):
             raise policy.denial(actor, READ_PAYLOADS, "to download rejected rows")
+
+    async def names_undeclared_queue(self, call: ApiCall) -> bool:
+        """Return whether the call names a queue whose name may come from a document."""
+        if call.operation not in _QUEUE_OPERATIONS:
+            return False
+        return call.name.partition("/")[2] not in await self._declared_queues()
+
+    async def _declared_queues(self) -> DeclaredNames:
+        return await self._locator.declared_queues() if self._locator else DeclaredNames()
 
     def _check_search(self, actor: Actor, permission: str, searched: Resource) -> None:
         """Require `payload.read` for every process in which the search can find something."""
@@ -101,6 +124,15 @@ class PayloadGuard:
             return {**view, "groups": [redaction.redact(item, may_read) for item in view["groups"]]}
         if await self._may_read_target(actor, call):
             return view
+        if call.operation is LIST_QUEUES:
+            declared = await self._declared_queues()
+            items = [
+                item
+                if item["queue"] in declared or may_read(Resource(item["environment"]))
+                else {**item, "queue": REDACTED}
+                for item in view["items"]
+            ]
+            view = {**view, "items": items}
         return redaction.redact(view, may_read)
 
     async def filter_error(self, actor: Actor, call: ApiCall, error: MoleculeError) -> None:
@@ -167,7 +199,8 @@ def _may_quote(call: ApiCall, error: MoleculeError) -> bool:
         return True
     if call.operation.redact is False or error.retryable or isinstance(error, Denied | NotFound):
         return False
-    return call.operation in _MAY_QUOTE_IN_ERRORS or "detail" in error.facts
+    has_custom_key = not effect_keys.is_generated(str(error.facts.get("effect", "")))
+    return call.operation in _MAY_QUOTE_IN_ERRORS or "detail" in error.facts or has_custom_key
 
 
 def _may_read(actor: Actor, resources: Collection[Resource]) -> bool:

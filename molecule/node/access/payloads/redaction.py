@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from molecule.access.grants import Resource
+from molecule.model.naming import effect_keys
 from molecule.model.runtime import reason_codes
 
 REDACTED: Final = "[redacted: needs payload.read]"
@@ -48,6 +49,9 @@ def redact(view: Mapping[str, Any], may_read: Callable[[Resource], bool]) -> Map
     if environment and may_read(Resource(environment, view.get("process") or "")):
         return view
     redacted = {field: _redact_field(field, value, may_read) for field, value in view.items()}
+    for field in ("effect", "effects") if "kinds" in view or "sent" in view else ():
+        if field in view:  # A bulk action and a dry run describe effects instead of naming keys.
+            redacted[field] = view[field]
     if "text" in view:
         redacted["text"] = _explanation_text(view) if "question" in view else _change_text(view)
     if view.get("answer") in ("done", "not_done", "fail", "ask") and "effect" in view:
@@ -58,6 +62,8 @@ def redact(view: Mapping[str, Any], may_read: Callable[[Resource], bool]) -> Map
 def _redact_field(field: str, value: Any, may_read: Callable[[Resource], bool]) -> Any:
     if field in ("refusals", "sent_to"):  # Counts by error code or by host.
         return value
+    if field in ("effect", "effect_key", "effects") and isinstance(value, str):
+        return value if effect_keys.is_generated(value) else REDACTED
     if field in _SAFE_FIELDS or (field == "error" and isinstance(value, Mapping)):
         if isinstance(value, list | tuple):
             return [_redact_field(field, element, may_read) for element in value]

@@ -3,16 +3,22 @@
 from collections.abc import Mapping
 from typing import Final
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.cluster.rules.data.site_streams import Outbox
 from molecule.cluster.views import site_outbox_views
 from molecule.cluster.views.site_outbox_views import OutboxFigures
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import events
 from molecule.model.hybrid.methods import LinkMessage
+from molecule.model.naming.site_addresses import Target
 from molecule.model.operations.site_events import LIST_OUTBOXES
 from molecule.model.settings import hybrid_settings, outbound_list
 from molecule.model.settings.outbound_list import Refusal
 from molecule.node.access import visibility
+from molecule.node.access.payloads.declared_queues import DeclaredNames
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.operation_handlers import View, handles_read
@@ -39,7 +45,7 @@ class OutboxQueries:
     """Handles the read of the outboxes, on any voter."""
 
     def __init__(self, context: HybridContext) -> None:
-        self._context = context
+        self._context, self._queues = context, context.declared_queues()
 
     @handles_read(LIST_OUTBOXES)
     async def _handle_list(self, _name: str, query: Mapping[str, str]) -> View:
@@ -51,7 +57,8 @@ class OutboxQueries:
             and visibility.includes(figures.outbox.environment)
         ]
         codes = await self._error_codes([each.outbox.name for each in outboxes if each.depth])
-        views = [_view(each, codes.get(each.outbox.name, "")) for each in outboxes]
+        declared = await self._queues.names()
+        views = [_view(each, codes.get(each.outbox.name, ""), declared) for each in outboxes]
         return page_of(views, query)
 
     async def _error_codes(self, waiting: list[str]) -> Mapping[str, str]:
@@ -67,8 +74,10 @@ class OutboxQueries:
         return {name: reply.codes.get(name, "") for name in waiting}
 
 
-def _view(figures: OutboxFigures, code: str) -> View:
+def _view(figures: OutboxFigures, code: str, declared: DeclaredNames) -> View:
     outbox = figures.outbox
+    if not policy.allows(current_caller(), READ_PAYLOADS, Resource(outbox.environment)):
+        outbox = outbox._replace(target=Target(*map(declared.target_label, outbox.target)))
     return {
         "environment": outbox.environment,
         "site": outbox.target.site,

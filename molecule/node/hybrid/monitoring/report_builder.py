@@ -27,6 +27,7 @@ from molecule.model.naming.ids import NodeId, ProcessName
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.execution_states import PARKED
 from molecule.model.settings.hybrid_settings import SiteSettings
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.hybrid.monitoring.outcomes import RecentOutcomes
 
 _PartT = TypeVar("_PartT", bound=r.ReportPart)
@@ -46,6 +47,7 @@ async def build_report(
     *,
     settings: SiteSettings,
     is_shared: Callable[[str], bool],
+    declared: DeclaredNames,
     voters: Sequence[str],
     disks: Mapping[NodeId, DiskReport],
     now_ms: int,
@@ -63,7 +65,9 @@ async def build_report(
         ),
         processes=processes,
         processes_omitted=len(usage) - len(processes),
-        outboxes=_valid(r.SiteOutbox, _outboxes(state, is_shared, now_ms), r.OUTBOXES_MAX),
+        outboxes=_valid(
+            r.SiteOutbox, _outboxes(state, is_shared, declared, now_ms), r.OUTBOXES_MAX
+        ),
         alerts=_valid(r.ReportedAlert, _alerts(state, is_shared, now_ms), r.ALERTS_MAX),
         executions=_valid(
             r.ReportedExecution, _executions(state, outcomes, is_shared), r.EXECUTIONS_MAX
@@ -175,17 +179,21 @@ def _nodes(
 
 
 def _outboxes(
-    state: ClusterState, is_shared: Callable[[str], bool], now_ms: int
+    state: ClusterState, is_shared: Callable[[str], bool], declared: DeclaredNames, now_ms: int
 ) -> Iterator[_Fields]:
     outboxes = site_outbox_views.list_outboxes(state, now_ms=now_ms)
     for figures in sorted(outboxes, key=lambda figures: -figures.depth):
         environment, target = figures.outbox
         if is_shared(environment):
+            # A name in a report must start with a letter or a digit.
+            site, target_environment, process = (
+                declared.target_label(name).removeprefix("_") for name in target
+            )
             yield {
                 "environment": environment,
-                "site": target.site,
-                "target_environment": target.environment,
-                "target_process": target.process,
+                "site": site,
+                "target_environment": target_environment,
+                "target_process": process,
                 "depth": figures.depth,
                 "size_bytes": figures.size_bytes,
                 "percent_full": figures.percent_full,

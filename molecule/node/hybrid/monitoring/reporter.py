@@ -28,6 +28,7 @@ class Reporter:
         self._context = context
         self._is_shared = lru_cache(maxsize=1_024)(context.residency.includes)
         self._outcomes: RecentOutcomes | None = None
+        self._queues = context.declared_queues()
         self._is_listening = False
         self._acknowledged: SiteReport | None = None
 
@@ -78,6 +79,7 @@ class Reporter:
             outcomes,
             settings=context.residency.settings,
             is_shared=self._is_shared,
+            declared=await self._queues.names(),
             voters=context.voters(),
             disks=context.disks(),
             now_ms=self._now_ms(),

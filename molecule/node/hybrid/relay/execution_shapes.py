@@ -29,7 +29,7 @@ from molecule.node.hybrid.relay.field_rules import (
 _REQUEST_DETAIL: Final = text("payloads")
 _DEATH: Final = record("node worker step cause", "memory_bytes at_ms alone charged", evidence=ERROR)
 _EXECUTION: Final = record(
-    """id durability state step environment process version origin actor node begins_at traceparent
+    """id durability state step environment process version origin actor node begins_at
     assume part_of held_for""",
     """priority token attempts accepted_at_ms started_at_ms changed_at_ms deadline_at_ms
     expires_at_ms ended_at_ms parts_begun input_size_bytes sequence position_size_bytes steps
@@ -38,6 +38,7 @@ _EXECUTION: Final = record(
     reason=REASON,
     error=ERROR,
     error_code=ERROR_CODE,
+    traceparent=KEY,
     idempotency_key=KEY,
     concurrency_key=KEY,
     track=map_of(KEY),

@@ -6,7 +6,7 @@ rule expects. A field that is added to a view therefore stays at the site until 
 
 import hmac
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -36,7 +36,7 @@ class Disclosure:
     shared: Collection[Shared]
     alias_key: bytes
     """A secret of the site, so that the hub cannot test guesses against an alias."""
-    declared_queues: Collection[str] = ()
+    declared_queues: Container[str] = ()
     withheld: set[Shared] = field(default_factory=set)
 
     def allows(self, *kinds: Shared) -> bool:

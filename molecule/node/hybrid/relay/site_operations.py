@@ -13,7 +13,6 @@ from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS, L
 from molecule.node.access.payloads.payload_guard import reveals_payloads
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.relay import allow_list
-from molecule.node.hybrid.relay.declared_queues import DeclaredQueues
 from molecule.node.hybrid.relay.field_rules import ALIAS_PREFIX, Disclosure, Rule
 from molecule.node.hybrid.relay.site_policy import SitePolicy
 from molecule.wire.v1 import door_pb2 as d
@@ -27,7 +26,7 @@ class SiteOperations:
 
     def __init__(self, context: HybridContext, policy: SitePolicy) -> None:
         self._context, self._policy = context, policy
-        self._queues = DeclaredQueues(context)
+        self._queues = context.declared_queues()
 
     async def call(self, _hub: str, request: RelayedOperation) -> RelayedView:
         """Return the response that the hub may see."""

@@ -11,6 +11,7 @@ from molecule.config import Limits
 from molecule.model.encoding import trace_context
 from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
 from molecule.model.naming.ids import ExecutionId, NodeId
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.raft.model.configuration import Configuration
@@ -55,9 +56,13 @@ class Watched:
             group=self,
             dead_letters=node.store,
             triggers=lambda: self.heard,
+            declared_queues=self.declared_queues,
         )
 
     configuration = Configuration.initial(("n1", "n2", "n3"))
+
+    async def declared_queues(self) -> DeclaredNames:
+        return DeclaredNames(("parcels",), ("hub",))
 
     def voters_alive(self) -> tuple[str, ...]:
         return ("n1", "n2")
@@ -187,6 +192,9 @@ async def test_what_waits_for_time_or_people_is_shown_with_its_age(watched: Watc
     token = await node.start("e3")
     put = c.PutItem(execution="e3", token=token, effect_key="f", queue="parcels", value="1")
     await node.commit_command(put_item=put)
+    for name in ("ann", "bob"):
+        put.effect_key = put.queue = name
+        await node.commit_command(put_item=put)
     node.at_ms += 5 * S
     await node.submit("e4")
     await watched.cluster.update()
@@ -195,6 +203,7 @@ async def test_what_waits_for_time_or_people_is_shown_with_its_age(watched: Watc
     assert watched.figure("effects_in_doubt_oldest_seconds", process="orders") == 5
     queue = {"environment": ENVIRONMENT, "queue": "parcels"}
     assert watched.figure("queue_depth", **queue) == 1
+    assert watched.figure("queue_depth", environment=ENVIRONMENT, queue="_undeclared") == 2
     assert watched.figure("queue_oldest_seconds", **queue) == 5
     assert watched.figure("raft_voters", state="up") == 2
     assert watched.figure("raft_voters", state="down") == 1

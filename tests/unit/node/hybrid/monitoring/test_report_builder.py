@@ -5,6 +5,7 @@ from pydantic import ValidationError
 
 from molecule.model.hybrid import report as r
 from molecule.model.settings.hybrid_settings import SiteSettings
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.hybrid.monitoring.outcomes import RecentOutcomes
 from molecule.node.hybrid.monitoring.report_builder import build_report
 from molecule.node.hybrid.residency import Residency
@@ -40,6 +41,7 @@ class Site(Replica):
             self.outcomes,
             settings=self.residency.settings,
             is_shared=self.residency.includes,
+            declared=DeclaredNames(targets=("hub", "prod", "orders")),
             voters=["n1"],
             disks={},
             now_ms=NOW_MS + after_ms,

@@ -8,8 +8,8 @@ from molecule.access.grants import Resource, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import Forbidden
 from molecule.model.settings.hybrid_settings import SiteSettings
+from molecule.node.access.payloads.declared_queues import literal_names
 from molecule.node.hybrid.relay import allow_list, callers
-from molecule.node.hybrid.relay.declared_queues import literal_names
 from molecule.node.hybrid.relay.field_rules import Disclosure
 from molecule.node.hybrid.relay.site_executions import filter_result
 from molecule.wire.v1 import door_pb2 as d
@@ -46,6 +46,7 @@ def test_metadata_is_copied_unchanged():
         {"approvals": [[SECRET]]},
         {"last_death": SECRET},
         {"reason": SECRET},
+        {"traceparent": SECRET},
         {"error_code": SECRET},
         {"group": f"dev/import/{SECRET}.csv"},
         {"doubts": [{"effect_key": SECRET, "document": SECRET, "target": SECRET}]},
