@@ -39,7 +39,6 @@ from molecule.api.http.admission_control import AdmissionControl
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.node_client import NodeClient
 from molecule.api.http.openapi import ProblemDocument, request_models, response_models
-from molecule.api.http.plain_routes import plain_routes
 from molecule.api.http.problems import (
     handle_http_error,
     handle_molecule_error,
@@ -148,8 +147,9 @@ def build(
     submissions, listeners = SubmissionEndpoints(api), handler.ListenerEndpoints(api)
     authenticator = LargeBodyAuthenticator(node_client, limits)
     slots = RequestSlots(limits.http_requests_max)
-    executions_router = executions.router(api, submissions)
-    include(executions_router)
+    # Submissions are matched first, and outside of an included router, which would cost more.
+    app.router.routes[:0] = submissions.routes
+    include(executions.router(api, submissions))
     work_modules = (
         monitoring,
         loads,
@@ -232,7 +232,6 @@ def build(
         )
     app.add_middleware(MetricsMiddleware, metrics=metrics)
     app.add_middleware(RequestIdAndHeadersMiddleware)
-    app.router.routes[:0] = plain_routes(executions_router)
     app.router.default = ConsoleSite(app.router.not_found)
     # FastAPI's documented extension point
     app.openapi = _cached_openapi(app)  # type: ignore[method-assign]

@@ -8,7 +8,6 @@ Invariant: a request gets the same response, metrics and calls to the node proce
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from time import perf_counter
 from typing import Final
 
@@ -17,7 +16,6 @@ from starlette.responses import Response
 from starlette.types import ASGIApp
 
 from molecule.api.direct_request import DirectRequest
-from molecule.api.http import plain_routes
 from molecule.api.http.problems import handle_unexpected_error, problem_from_error
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.ingress import handler
@@ -25,13 +23,11 @@ from molecule.api.middleware import large_body_auth, request_handling
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.middleware.request_handling import RequestSlots
-from molecule.api.routes.submission_endpoints import SubmissionEndpoints
+from molecule.api.routes.submission_endpoints import Endpoint, SubmissionEndpoints
 from molecule.model.errors import MoleculeError, Unauthenticated
 from molecule.model.hybrid import site_header
 
 _SITE_HEADER: Final = site_header.NAME.encode()
-
-Endpoint = Callable[[RawRequest], Awaitable[Response]]
 
 
 class FastPath:
@@ -46,10 +42,7 @@ class FastPath:
         slots: RequestSlots,
         metrics: GatewayMetrics,
     ) -> None:
-        self._submissions: dict[str, Endpoint] = {
-            plain_routes.SUBMIT_PATH: submissions.submit,
-            plain_routes.BATCH_PATH: submissions.submit_batch,
-        }
+        self._submissions = {route.path: route.raw_endpoint for route in submissions.routes}
         self._listeners, self._authenticator = listeners, authenticator
         self._slots, self._metrics = slots, metrics
 

@@ -11,7 +11,6 @@ from typing import Any, Final
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from molecule.api.http import plain_routes
 from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling, TraceContext
 from molecule.model.naming import http_path
@@ -20,6 +19,8 @@ from molecule.telemetry.span_recorder import Kind, Span, SpanRecorder, now_ns
 _STATE: Final = "trace"
 _READS: Final = ("GET", "HEAD", "OPTIONS")
 _API: Final = "/api/v1"
+_SUBMISSION_PATHS: Final = (f"{_API}/executions", f"{_API}/executions:batch")
+"""Paths that name their span even if the request is rejected before it is routed."""
 _SERVER_ERROR_STATUS: Final = 500
 
 
@@ -79,7 +80,7 @@ def _new_span_context(incoming: TraceContext | None) -> TraceContext:
 
 def _route(scope: Scope) -> str:
     path: str = scope["path"]
-    if path in plain_routes.PATHS:
+    if path in _SUBMISSION_PATHS:
         return path
     template = str(getattr(scope.get("route"), "path", ""))
     is_below = template and path.startswith(_API) and not template.startswith(_API)

@@ -1,4 +1,4 @@
-"""Serve `/executions`: submit, search, inspect, cancel, resolve, release, fail and retry."""
+"""Serve `/executions`: search, inspect, cancel, resolve, release, fail and retry."""
 
 from typing import Annotated, Final, cast
 
@@ -19,15 +19,12 @@ from molecule.api.http.raw_request import RawRequest
 from molecule.api.routes.submission_endpoints import SubmissionEndpoints
 from molecule.api.schemas.diagnostics import Why
 from molecule.api.schemas.requests import (
-    BatchBody,
     CancelBody,
     ReleaseBody,
     ResolveBody,
     RetryBody,
-    SubmitBody,
 )
 from molecule.api.schemas.responses import (
-    BatchAnswer,
     Execution,
     ExecutionPage,
     ExecutionResult,
@@ -104,42 +101,10 @@ ExecutionName = Annotated[
 def router(api: ApiContext, endpoints: SubmissionEndpoints) -> APIRouter:
     """Build the router for executions."""
     routes = APIRouter(tags=["executions"])
-    _add_submissions(routes, endpoints)
     _add_reads(routes, api)
     _add_actions(routes, api)
     _add_recovery_actions(routes, api, endpoints)
     return routes
-
-
-def _add_submissions(routes: APIRouter, endpoints: SubmissionEndpoints) -> None:
-    @routes.post(
-        "/executions",
-        **response_docs(Submitted, status=202, also={200: Submitted}),
-        openapi_extra=request_body_docs(
-            SubmitBody, query_parameters.parameter_docs((WAIT,), _KEY_HEADER)
-        ),
-    )
-    async def submit(request: Request) -> Response:
-        """Submit an execution.
-
-        Returns 202 when it is accepted. With `wait`, returns 200 if it finishes or is parked in
-        time.
-        """
-        return await endpoints.submit(RawRequest.of(request))
-
-    @routes.post(
-        "/executions:batch",
-        **response_docs(BatchAnswer, also={207: BatchAnswer}),
-        openapi_extra=request_body_docs(
-            BatchBody, query_parameters.parameter_docs((WAIT,), _KEY_HEADER)
-        ),
-    )
-    async def submit_batch(request: Request) -> Response:
-        """Submit a batch of executions of one process.
-
-        Each submission has its own result. Returns 207 if any was rejected.
-        """
-        return await endpoints.submit_batch(RawRequest.of(request))
 
 
 def _add_reads(routes: APIRouter, api: ApiContext) -> None:

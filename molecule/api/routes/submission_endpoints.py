@@ -1,18 +1,25 @@
 """Handle the requests that submit executions: one, a batch, or a retry."""
 
-from collections.abc import Awaitable, Sequence
+import inspect
+from collections.abc import Awaitable, Callable, Sequence
 from functools import lru_cache
 from typing import Any, Final
 
+from fastapi.routing import APIRoute
+from pydantic import BaseModel
 from starlette.datastructures import QueryParams
+from starlette.requests import Request
 from starlette.responses import Response
+from starlette.routing import request_response
 
 from molecule.api.http import bodies, query_parameters, submissions
 from molecule.api.http.api_context import ApiContext, json_response
+from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.problems import IDEMPOTENCY_KEYS, problem_from_error
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
 from molecule.api.schemas.requests import BatchBody, RetryBody, SubmitBody
+from molecule.api.schemas.responses import BatchAnswer, Submitted
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.runtime import overload
@@ -20,18 +27,54 @@ from molecule.wire.v1.door_pb2 import Submission
 
 _QUERIES_CACHED: Final = 64
 
+Endpoint = Callable[[RawRequest], Awaitable[Response]]
+
+
+class SubmissionRoute(APIRoute):
+    """The one declaration of a submission's POST, for OpenAPI, the application and the fast path.
+
+    The route skips FastAPI's parameter handling, which is much of a small submission's cost.
+    """
+
+    def __init__(self, path: str, endpoint: Endpoint, body: type[BaseModel], **docs: Any) -> None:
+        async def serve(request: Request) -> Response:
+            return await endpoint(RawRequest.of(request))
+
+        parameters = query_parameters.parameter_docs((query_parameters.WAIT,), "Idempotency-Key")
+        super().__init__(
+            path,
+            serve,
+            methods=["POST"],
+            tags=["executions"],
+            name=endpoint.__name__,
+            description=inspect.getdoc(endpoint),
+            openapi_extra=request_body_docs(body, parameters),
+            **docs,
+        )
+        self.raw_endpoint, self.app = endpoint, request_response(serve)
+
 
 class SubmissionEndpoints:
-    """The submission endpoints, which both the router and the fast path call."""
+    """The submission endpoints. The docstrings of those in `routes` are published in OpenAPI."""
 
     def __init__(self, api: ApiContext) -> None:
         self._api, self._limits = api, api.limits
         self._overloaded = problem_from_error(overload.error(api.admission.limit))
         # Callers repeat a few query strings, such as `wait=30s`.
         self._wait_ms = lru_cache(_QUERIES_CACHED)(self._parse_wait_ms)
+        single = response_docs(Submitted, status=202, also={200: Submitted})
+        batch = response_docs(BatchAnswer, also={207: BatchAnswer})
+        self.routes = (
+            SubmissionRoute("/api/v1/executions", self.submit, SubmitBody, **single),
+            SubmissionRoute("/api/v1/executions:batch", self.submit_batch, BatchBody, **batch),
+        )
 
     async def submit(self, request: RawRequest) -> Response:
-        """Submit one execution."""
+        """Submit an execution.
+
+        Returns 202 when it is accepted. With `wait`, returns 200 if it finishes or is parked in
+        time.
+        """
         api = self._api
         has_key = request.header(b"idempotency-key") is not None
         if not has_key and api.admission.is_shedding(api.retry_timing.now_s()):
@@ -48,7 +91,10 @@ class SubmissionEndpoints:
         return _single_response(answer, request)
 
     async def submit_batch(self, request: RawRequest) -> Response:
-        """Submit several executions of one process."""
+        """Submit a batch of executions of one process.
+
+        Each submission has its own result. Returns 207 if any was rejected.
+        """
         wait_ms = self._wait_ms(request.scope["query_string"])
         body = bodies.validate(await self._read(request, "submission_body_bytes_max"), BatchBody)
         items = _build_batch(body, request.header(b"idempotency-key"), limits=self._limits)
