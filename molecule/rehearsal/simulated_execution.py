@@ -27,7 +27,6 @@ from molecule.engine.protocol.events import (
     RequestPerformed,
     RequestsPrepared,
     Started,
-    StepRan,
     StoredSignal,
     TimerFired,
 )
@@ -291,11 +290,9 @@ class SimulatedExecution:
                 self._reach_crash_point("before", instruction)
                 self._reach_crash_point("during", instruction)
                 outcomes = await self._local.run_step(instruction)
-                lines, answers = (
-                    component_calls.logged_lines(instruction),
-                    component_calls.http_answers(instruction),
+                event: Event = component_calls.step_event(
+                    instruction, outcomes, at_ms=self._now_ms, spent_us=0
                 )
-                event: Event = StepRan(instruction.call, self._now_ms, 0, outcomes, lines, answers)
                 self._reach_crash_point("after", instruction)
                 return event
             case PrepareRequests():

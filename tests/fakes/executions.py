@@ -31,7 +31,6 @@ from molecule.engine.protocol.events import (
     RequestPerformed,
     RequestsPrepared,
     Started,
-    StepRan,
     StoredSignal,
     TimerFired,
 )
@@ -316,11 +315,7 @@ class Execution:
             case RunStep():
                 self.ran[item.step.path] = self.ran.get(item.step.path, 0) + 1
                 outcomes = component_calls.run_step(item)
-                lines, answers = (
-                    component_calls.logged_lines(item),
-                    component_calls.http_answers(item),
-                )
-                return StepRan(item.call, at_ms, 10, outcomes, lines, answers)
+                return component_calls.step_event(item, outcomes, at_ms=at_ms, spent_us=10)
             case ReadParts():
                 return PartsRead(item.call, at_ms, 10, self.stored.read(item))
             case PrepareRequests():

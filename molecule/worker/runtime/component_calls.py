@@ -24,7 +24,6 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
-from molecule.component.http_answer import Answer
 from molecule.component.paging import perform_all
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
@@ -84,18 +83,9 @@ def step_event(
     instruction: RunStep, outcomes: tuple[Outcome, ...], *, at_ms: int, spent_us: int
 ) -> StepRan:
     """Return the event that reports a local step, with its log lines and HTTP responses."""
-    lines, answers = logged_lines(instruction), http_answers(instruction)
+    lines = tuple(line for context in instruction.contexts for line in context.lines)
+    answers = tuple(answer for context in instruction.contexts for answer in context.answers)
     return StepRan(instruction.call, at_ms, spent_us, outcomes, lines, answers)
-
-
-def logged_lines(instruction: RunStep) -> tuple[str, ...]:
-    """Return the lines that the step logged."""
-    return tuple(line for context in instruction.contexts for line in context.lines)
-
-
-def http_answers(instruction: RunStep) -> tuple[Answer, ...]:
-    """Return the responses that the step produced for the HTTP caller."""
-    return tuple(answer for context in instruction.contexts for answer in context.answers)
 
 
 async def perform(
