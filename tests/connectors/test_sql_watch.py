@@ -312,7 +312,7 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
 
 
 async def test_what_a_synchronisation_wrote_itself_does_not_come_back(server: Server) -> None:
-    """As docs/reference/process-files.md tells it: the database's trigger knows the writer."""
+    """As docs/reference/databases.md tells it: the database's trigger knows the writer."""
     await server.run(
         "DROP TABLE IF EXISTS planes, changes",
         "CREATE TABLE planes (tail text PRIMARY KEY, seats integer)",

@@ -103,7 +103,7 @@ SPEC: Final = ConnectorSpec(
             "Authentication method, selected by `type`, with each type's fields in "
             "parentheses: `bearer`, `basic` (`user`), `api_key` (`header`), `hmac` "
             "(`signature`, `timestamp` and more, as in `http.listen`), or an "
-            "[OAuth2](process-files.md#oauth2) grant: `oauth2.client_credentials`, "
+            "[OAuth2](http.md#oauth2) grant: `oauth2.client_credentials`, "
             "`oauth2.refresh_token` or `oauth2.jwt_bearer`."
         ),
         "credential": Field.credential("Token, password, key or client secret used by `auth`."),

@@ -37,7 +37,7 @@ _BUSY: Final = {423: "locked", 477: "migrating"}
             "base_url": Field.text("URL of HubSpot's API.", default="https://api.hubapi.com"),
             "auth": Field.any(
                 "How to sign in: `bearer` for a private app, or `oauth2.refresh_token` with "
-                "`as: form` for a public app. See [OAuth2](process-files.md#oauth2).",
+                "`as: form` for a public app. See [OAuth2](http.md#oauth2).",
                 default={"type": "bearer"},
             ),
             "credential": Field.credential("The app's access token, or its client secret."),
