@@ -73,7 +73,7 @@ async def test_a_batch_of_a_thousand_is_accepted_one_by_one(cluster: Cluster) ->
     await cluster.conserved()
 
 
-async def test_nobody_without_a_token_is_let_in(cluster: Cluster) -> None:
+async def test_a_request_without_a_valid_api_token_gets_401(cluster: Cluster) -> None:
     async with cluster.local.client() as client:
         answer = await client.get(
             f"{cluster.place('n1').url}/api/v1/executions", headers={"authorization": ""}

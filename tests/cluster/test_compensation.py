@@ -31,7 +31,7 @@ async def test_an_effect_is_undone_once_although_all_nodes_and_then_its_owner_di
 
 
 @pytest.mark.parametrize("step", ["book", "look"])
-async def test_what_runs_when_it_is_cancelled_is_undone_before_it_ends(
+async def test_a_cancelled_execution_is_compensated_before_it_ends(
     cluster: Cluster, step: str
 ) -> None:
     name = cluster.name("undo")

@@ -20,7 +20,7 @@ async def letters_of(cluster: Cluster, execution: str) -> list[dict[str, Any]]:
     return await poll_until(look, what=f"dead letters of {execution}", within_s=120)
 
 
-async def test_a_mended_document_goes_on_where_it_failed(cluster: Cluster) -> None:
+async def test_a_corrected_dead_letter_resumes_at_the_step_that_failed(cluster: Cluster) -> None:
     await cluster.deployed(repairing(target=cluster.recorder.url), "repairing")
     name = cluster.name("mended")
     first = await cluster.accepted("repaired", f"{name}.1", key=name, code="wrong")

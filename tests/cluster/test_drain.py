@@ -48,7 +48,7 @@ async def test_a_drained_node_gives_its_work_back_and_each_effect_happens_once(
     await cluster.conserved()
 
 
-async def test_what_does_not_stop_in_time_is_stopped_and_goes_on_elsewhere(
+async def test_an_execution_that_outlasts_the_drain_timeout_resumes_on_another_node(
     cluster: Cluster,
 ) -> None:
     node = await cluster.follower()

@@ -44,7 +44,7 @@ async def test_nothing_is_sent_and_every_node_shows_it_as_a_dry_run(cluster: Clu
     assert (last["facts"]["dry_run"], last["facts"]["effects_not_sent"]) == (True, 1)
 
 
-async def test_its_worker_dies_and_it_runs_again_and_sends_nothing(cluster: Cluster) -> None:
+async def test_a_dry_run_restarts_after_its_worker_dies_and_sends_nothing(cluster: Cluster) -> None:
     name = cluster.name("dry")
     node = await cluster.follower()
     with cluster.recorder.hold(f"{name}-read") as hold:

@@ -19,7 +19,7 @@ async def connection(cluster: Cluster, name: str) -> dict[str, Any]:
     return dict(await cluster.read(f"connections/test/{name}", fresh="true"))
 
 
-async def test_a_target_that_is_down_is_waited_for_without_slots_and_told_once_each(
+async def test_work_waits_without_slots_for_a_target_that_is_down_and_is_then_sent_once(
     cluster: Cluster,
 ) -> None:
     name = cluster.name("fragile")

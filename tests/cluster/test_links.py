@@ -59,7 +59,7 @@ def test_a_cut_holds_bytes_back_and_healing_sends_them_on(
     assert there.recv(100) == b"late"
 
 
-def test_the_last_words_of_whoever_closes_arrive(
+def test_data_sent_just_before_a_close_arrives(
     ends: tuple[Links, socket.socket, socket.socket],
 ) -> None:
     links, here, there = ends

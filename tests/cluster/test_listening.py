@@ -37,7 +37,7 @@ async def test_caller_waits_while_the_leader_is_killed_and_gets_its_one_answer(
     assert cluster.recorder.counts(name) == {name: 1}
 
 
-async def test_answer_is_sent_once_though_the_node_that_said_it_dies(cluster: Cluster) -> None:
+async def test_a_response_is_recorded_once_although_its_node_dies(cluster: Cluster) -> None:
     name = cluster.name("said")
     at = await cluster.follower()
     with cluster.recorder.hold(name) as hold:

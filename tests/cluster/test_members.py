@@ -130,7 +130,7 @@ async def test_a_dead_voter_whose_disk_is_gone_is_replaced_while_work_runs(
     await cluster.conserved()
 
 
-async def test_what_would_cost_the_quorum_or_the_last_voter_is_refused(
+async def test_removing_the_last_voter_or_an_unknown_node_is_refused(
     alone: ResizableCluster,
 ) -> None:
     cluster = alone

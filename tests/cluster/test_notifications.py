@@ -38,7 +38,7 @@ def telling(*, target: str, **names: str) -> dict[str, str]:
     }
 
 
-async def test_what_is_to_be_told_outlives_the_leader_and_is_told_during_maintenance(
+async def test_notifications_survive_a_leader_loss_and_are_sent_during_maintenance(
     cluster: Cluster,
 ) -> None:
     ops, desk, pager = (cluster.name(route) for route in ("ops", "desk", "pager"))

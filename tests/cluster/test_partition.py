@@ -78,7 +78,7 @@ async def test_an_isolated_follower_stops_its_work_in_time(cluster: Cluster) -> 
     assert (await cluster.ended(execution))["state"] == "COMPLETED"
 
 
-async def test_work_of_a_node_that_hears_nobody_moves_although_it_is_heard(
+async def test_work_moves_off_a_node_that_can_send_but_not_receive(
     cluster: Cluster,
 ) -> None:
     follower = await cluster.follower()
@@ -98,7 +98,9 @@ async def test_work_of_a_node_that_hears_nobody_moves_although_it_is_heard(
     assert (await cluster.ended(execution))["state"] == "COMPLETED"
 
 
-async def test_the_late_word_of_a_woken_node_is_refused_in_the_timeline(cluster: Cluster) -> None:
+async def test_the_stale_write_of_a_thawed_node_is_refused_in_the_timeline(
+    cluster: Cluster,
+) -> None:
     follower = await cluster.follower()
     other = next(node for node in NODES if node != follower)
     held = cluster.name("late-word")

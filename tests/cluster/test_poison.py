@@ -46,7 +46,9 @@ async def said(cluster: Cluster, process: str, name: str, **fields: Any) -> str:
     return await cluster.accepted(process, cluster.name(name), **fields)
 
 
-async def test_one_poison_execution_among_a_hundred_innocent_ones(troubled: Cluster) -> None:
+async def test_a_poison_execution_is_quarantined_while_the_others_complete(
+    troubled: Cluster,
+) -> None:
     cluster = troubled
     name = cluster.name("innocent")
     poison = await said(cluster, "trouble", "poison", do="die")
@@ -128,7 +130,7 @@ async def test_cancel_ends_a_worker_of_its_own_whatever_it_is_busy_with(
     assert (again["state"], again["crashes"]) == ("CANCELLED", 0)
 
 
-async def test_a_worker_that_is_told_to_stop_charges_nobody(troubled: Cluster) -> None:
+async def test_sigterm_to_a_worker_does_not_count_as_a_crash(troubled: Cluster) -> None:
     cluster = troubled
     name = cluster.name("stopped")
     with cluster.recorder.hold(name) as hold:
@@ -143,7 +145,9 @@ async def test_a_worker_that_is_told_to_stop_charges_nobody(troubled: Cluster) -
     assert (ended["state"], ended["crashes"], ended["runs_alone"]) == ("COMPLETED", 0, False)
 
 
-async def test_ten_lost_nodes_under_one_long_execution_charge_nobody(troubled: Cluster) -> None:
+async def test_ten_node_deaths_under_one_execution_do_not_count_as_crashes(
+    troubled: Cluster,
+) -> None:
     cluster = troubled
     name = cluster.name("long")
     with cluster.recorder.hold(name) as hold:

@@ -168,7 +168,7 @@ async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(
         await is_refused(cluster, "n2")
 
 
-async def test_one_disk_of_three_is_left(tmp_path: Path) -> None:
+async def test_a_cluster_recovers_from_one_surviving_disk_of_three(tmp_path: Path) -> None:
     async with ResizableCluster(tmp_path) as cluster:
         await recover_from_one(cluster)
 

@@ -12,7 +12,7 @@ def _labels(text: str) -> set[str]:
     return set(found) - {"hint", "not_chosen"}  # printed only in some runs
 
 
-def test_who_follows_the_tutorial_sees_what_it_shows(tmp_path: Path) -> None:
+def test_the_tutorial_prints_the_output_that_it_shows(tmp_path: Path) -> None:
     page = tutorial.PAGE.read_text("utf-8")
     missing, greeted = {}, ""
     for block, script, output in tutorial.run_blocks(page, tmp_path, relaxed_timing=True):

@@ -44,7 +44,7 @@ async def moved(cluster: Cluster, verb: str, **fields: str) -> Any:
     return answer.json()
 
 
-async def test_what_runs_keeps_its_version_through_promotion_rollback_and_a_lost_leader(
+async def test_an_execution_keeps_its_version_through_promotion_rollback_and_leader_loss(
     cluster: Cluster,
 ) -> None:
     for place, word in (("here", "one"), ("there", "two")):

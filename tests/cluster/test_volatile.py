@@ -31,7 +31,7 @@ async def look(cluster: Cluster, name: str, at: str) -> dict[str, Any]:
     return body
 
 
-async def test_they_are_answered_by_every_node_and_the_law_does_not_count_them(
+async def test_volatile_executions_run_on_every_node_and_are_not_counted_as_accepted(
     cluster: Cluster,
 ) -> None:
     accepted = (await cluster.status(fresh="true"))["conservation"]["accepted"]
@@ -69,7 +69,7 @@ async def test_the_log_does_not_grow_with_them(cluster: Cluster) -> None:
     assert grown <= len(NODES) * (took_s + 2), f"{grown} entries in {took_s} s"
 
 
-async def test_one_of_the_sample_is_in_the_history_of_every_node_and_outlives_its_own(
+async def test_a_sampled_execution_is_in_the_history_of_every_node_and_outlives_its_node(
     cluster: Cluster,
 ) -> None:
     node = await cluster.follower()
@@ -135,7 +135,9 @@ async def test_the_node_that_runs_it_dies_and_the_caller_gets_its_one_answer(
         await undrain_all(cluster)
 
 
-async def test_what_kills_every_worker_is_given_up_after_a_few(cluster: Cluster) -> None:
+async def test_a_volatile_execution_that_kills_every_worker_fails_after_a_few_tries(
+    cluster: Cluster,
+) -> None:
     node, name = await cluster.follower(), cluster.name("poison")
     with cluster.recorder.hold(name) as hold:
         asked = asyncio.create_task(look(cluster, name, node))
@@ -196,7 +198,9 @@ async def test_a_node_that_is_cut_off_runs_none_after_its_lease(cluster: Cluster
     assert answer.json()["state"] == "COMPLETED", answer.text
 
 
-async def test_nobody_waits_is_refused_and_so_is_a_process_that_writes(cluster: Cluster) -> None:
+async def test_a_volatile_submission_without_wait_and_a_volatile_process_that_writes_are_refused(
+    cluster: Cluster,
+) -> None:
     answer = await cluster.submit("quick", cluster.name("alone"))
     assert (answer.status_code, answer.json()["code"]) == (400, "invalid_input"), answer.text
     assert "wait" in answer.json()["detail"]

@@ -190,7 +190,7 @@ async def test_all_nodes_killed_at_once_forget_nothing(
     assert again.json()["execution"] == outlived.done
 
 
-async def test_what_is_put_is_worked_on_once_although_all_nodes_die(
+async def test_queued_items_are_processed_once_although_all_nodes_die(
     cluster: Cluster, outlived: Outlived
 ) -> None:
     names = outlived.queued

@@ -171,7 +171,7 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
         assert again == [loss]
 
 
-async def test_what_holds_executions_up_is_told_with_its_decision_and_the_same_after_a_restart(
+async def test_reasons_for_waiting_are_the_same_on_every_node_and_after_a_restart(
     shared: Cluster, remembered: Remembered
 ) -> None:
     result = remembered.told[NODES[0]]

@@ -206,7 +206,7 @@ STARTING = {
 }
 
 
-async def test_what_runs_without_a_voter_starts_other_executions_too(mixed: Cluster) -> None:
+async def test_an_execution_on_a_worker_node_can_start_other_executions(mixed: Cluster) -> None:
     await mixed.deployed(STARTING, "starting")
     name = mixed.name("starts")
     names = [f"{name}.{number}" for number in range(WORK)]

@@ -41,7 +41,7 @@ def test_a_file_in_a_scanned_package_is_all_that_a_step_needs(package: Path) -> 
     assert emitted.document.value == "HELLO"
 
 
-def test_its_spec_is_checked_like_that_of_any_other(package: Path) -> None:
+def test_the_spec_of_a_discovered_component_is_validated(package: Path) -> None:
     (package / "shout.py").write_text(ONE_FILE)
     importlib.invalidate_caches()
     registry = discover(("molecule.triggers", "throwaway_components"), extensions=False)

@@ -159,7 +159,7 @@ async def test_a_certificate_is_checked(server: Server) -> None:
     assert caught.value.error_code == "certificate"
 
 
-async def test_what_no_queue_takes_fails_for_good(client: Amqp) -> None:
+async def test_an_unroutable_message_fails_permanently(client: Amqp) -> None:
     error = await refusal(client, publish("nowhere"))
     assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "unroutable")
     await performed(client, publish("nowhere", mandatory="false"), {})
@@ -177,7 +177,7 @@ async def test_a_full_queue_is_no_loss_and_takes_more_later(client: Amqp, server
     await performed(client, publish(queue), {"id": 2})
 
 
-async def test_one_full_queue_of_an_exchange_says_nothing_about_the_others(
+async def test_a_partly_rejected_publish_to_an_exchange_has_an_unknown_outcome(
     client: Amqp, server: Server
 ) -> None:
     full = await a_queue(server, "one", x_max_length=1, x_overflow="reject-publish")
@@ -293,7 +293,7 @@ async def test_a_message_that_is_delivered_again_runs_once(
     assert (result["message"]["queue"], result["message"]["headers"]) == (queue, {"n": 5})
 
 
-async def test_what_is_accepted_as_it_is_told_to_end_does_not_come_again(
+async def test_a_message_accepted_during_shutdown_is_not_redelivered(
     client: Amqp, server: Server
 ) -> None:
     queue = await a_queue(server, "told")
@@ -319,7 +319,7 @@ async def test_what_is_accepted_as_it_is_told_to_end_does_not_come_again(
 
 
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
-async def test_what_a_predecessor_gives_back_as_it_ends_comes_in_its_order(
+async def test_messages_requeued_by_a_predecessor_keep_their_order(
     client: Amqp, server: Server, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     monkeypatch.setattr("molecule.triggers.brokers.amqp._PREDECESSOR_S", 60.0)

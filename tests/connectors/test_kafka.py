@@ -131,7 +131,7 @@ async def test_a_certificate_is_checked_unless_tls_is_off(cluster: Cluster, tmp_
         await other.close()
 
 
-async def test_nobody_there_is_definite(cluster: Cluster) -> None:
+async def test_an_unreachable_broker_is_a_definite_failure(cluster: Cluster) -> None:
     nobody = await opened(f"127.0.0.1:{free_port()}")
     assert await error_of(nobody) == (ErrorClass.TRANSIENT_DEFINITE, "unreachable")
     await nobody.close()
@@ -185,7 +185,7 @@ async def test_no_answer_in_time_is_unknown_and_nothing_is_sent_afterwards(
     await performed(client, SEND, ROW)
 
 
-async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
+async def test_a_connection_test_reports_the_brokers_or_a_refused_connection(
     client: Kafka, cluster: Cluster
 ) -> None:
     assert await client.test() == "connected; brokers: 1"

@@ -41,7 +41,7 @@ async def publish(client: Kafka, *flights: str, key: str = "UA") -> None:
         await performed(client, send, flight, key=f"e/{flight}")
 
 
-async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
+async def test_published_messages_are_consumed_with_their_metadata(
     client: Kafka, cluster: Cluster
 ) -> None:
     await publish(client, "UA1", "UA2")
@@ -101,7 +101,7 @@ async def test_a_group_may_begin_at_the_end_and_loses_nothing_from_then_on(
         assert await life.taken(1) == ["UA2"]
 
 
-async def test_a_broker_that_is_gone_ends_the_life_and_the_next_one_loses_nothing(
+async def test_a_broker_outage_stops_the_trigger_and_a_restart_loses_nothing(
     client: Kafka, cluster: Cluster
 ) -> None:
     accepted = Accepted()
@@ -119,7 +119,7 @@ async def test_a_broker_that_is_gone_ends_the_life_and_the_next_one_loses_nothin
         assert await life.taken(2) == ["UA1", "UA2"]
 
 
-async def test_the_place_is_kept_while_nothing_comes(
+async def test_offsets_are_committed_again_while_the_topic_is_idle(
     client: Kafka, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Brokers forget a place after some days, and a predecessor's commit may arrive late."""
@@ -142,7 +142,7 @@ async def test_the_place_is_kept_while_nothing_comes(
 
 
 @pytest.mark.parametrize("packed", ["gzip", "lz4", "snappy", "zstd"])
-async def test_what_others_packed_is_read(client: Kafka, cluster: Cluster, packed: str) -> None:
+async def test_compressed_messages_are_read(client: Kafka, cluster: Cluster, packed: str) -> None:
     """Most producers do so; the library reads three of these by another one alone."""
     pytest.importorskip("cramjam", reason="the extra kafka is not installed")
     from confluent_kafka import Producer

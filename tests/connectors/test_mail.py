@@ -101,7 +101,7 @@ async def test_tls_from_the_first_byte_on(tmp_path: Path) -> None:
         ("DATA", "451 not now", DEFINITE),
     ],
 )
-async def test_what_is_refused_once_goes_to_nobody(
+async def test_a_refused_recipient_or_message_is_delivered_to_no_recipient(
     post: SmtpServer, where: str, answer: str, error_class: ErrorClass
 ) -> None:
     post.refusals[where] = answer
@@ -177,7 +177,9 @@ async def test_mails_are_read_and_nothing_changes(boxes: ImapServer) -> None:
 
 
 @pytest.mark.parametrize("move_to", ["", "Done"])
-async def test_a_mail_runs_once_wherever_a_life_ends(boxes: ImapServer, move_to: str) -> None:
+async def test_a_mail_runs_once_wherever_the_trigger_crashes(
+    boxes: ImapServer, move_to: str
+) -> None:
     folder = f"Orders{move_to}"
     fill(boxes, folder, b"Subject: one\r\n\r\n1", b"Subject: two\r\n\r\n2")
     if move_to:
@@ -200,7 +202,7 @@ async def test_a_mail_runs_once_wherever_a_life_ends(boxes: ImapServer, move_to:
     assert (result["name"], result["message"]["folder"]) == ("mail", folder)
 
 
-async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(
+async def test_an_unparsable_mail_is_set_aside_and_does_not_block_the_rest(
     boxes: ImapServer,
 ) -> None:
     head = b'Content-Type: multipart/mixed; boundary="b"\r\n\r\n'

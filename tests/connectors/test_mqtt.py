@@ -107,7 +107,7 @@ async def test_a_connection_is_tried_by_logging_in(client: Mqtt, server: Server)
             await elsewhere.test()
 
 
-async def test_what_the_broker_refuses_fails_for_good(client: Mqtt) -> None:
+async def test_a_publish_refused_by_the_broker_fails_permanently(client: Mqtt) -> None:
     for qos in ("1", "2"):
         error = await refusal(client, publish("closed/a", qos=f'"{qos}"'))
         assert error.error_class is ErrorClass.PERMANENT
@@ -181,7 +181,7 @@ async def test_a_message_that_is_delivered_again_runs_once(server: Server, versi
 
 
 @VERSIONS
-async def test_what_comes_a_third_time_is_known_although_another_era_began(
+async def test_a_third_delivery_is_deduplicated_after_newer_messages_arrived(
     server: Server, version: str
 ) -> None:
     """The acknowledgement of the second time was lost on its way, and newer messages came."""

@@ -81,7 +81,7 @@ async def test_the_fence_stops_the_message(client: Nats, server: Program) -> Non
     assert await count(server) == 0
 
 
-async def test_a_rejected_credential_is_permanent_and_nobody_there_is_definite(
+async def test_a_rejected_credential_is_permanent_and_an_unreachable_server_is_definite(
     server: Program,
 ) -> None:
     wrong = await opened(server.port, "another-word")
@@ -116,7 +116,7 @@ async def test_a_full_stream_has_taken_nothing(client: Nats, server: Program) ->
     await performed(client, SEND, ROW, key="e5/tell/0")
 
 
-async def test_what_is_too_large_is_a_limit(client: Nats, server: Program) -> None:
+async def test_an_oversized_message_is_a_limit_error(client: Nats, server: Program) -> None:
     config = f"{SEND[:-1]}, format: text, content: '${{text}}'}}"
     with pytest.raises(StepError) as raised:
         await performed(client, config, {**ROW, "text": "x" * 1_100_000})
@@ -187,7 +187,7 @@ async def test_a_certificate_is_checked_unless_tls_is_off(client: Nats, server: 
     await other.close()
 
 
-async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
+async def test_a_connection_test_reports_the_server_or_a_refused_connection(
     client: Nats, server: Program
 ) -> None:
     assert (await client.test()).startswith("logged in to NATS 2.")

@@ -53,7 +53,7 @@ async def publish(client: Nats, *flights: str) -> None:
         await performed(client, send, flight, key=f"e/{flight}")
 
 
-async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
+async def test_published_messages_are_consumed_with_their_metadata(
     client: Nats, server: Program
 ) -> None:
     early = "{type: nats.publish, connection: n, subject: early.UA0}"
@@ -91,7 +91,7 @@ async def test_whenever_the_worker_dies_each_message_is_one_execution_in_order(
     assert result == [{"Seats": "7", "Nats-Msg-Id": f"e/UA{number}"} for number in (1, 2, 3)]
 
 
-async def test_what_a_predecessor_was_given_after_its_successor_began_comes_first(
+async def test_a_message_delivered_to_a_stale_predecessor_is_still_processed_first(
     client: Nats, server: Program
 ) -> None:
     """A frozen or cut off node still waits at the server, and is served first."""
@@ -142,7 +142,7 @@ async def test_a_group_may_begin_at_the_end_and_reads_one_subject(
         await early.run(life.context)
 
 
-async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
+async def test_a_server_crash_stops_the_trigger_and_a_restart_loses_nothing(
     client: Nats, server: Program
 ) -> None:
     cluster = Cluster()

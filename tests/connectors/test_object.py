@@ -105,7 +105,7 @@ async def test_another_object_is_replaced_skipped_or_an_error(
     assert await content(server, "late/UA1.json") == b'"another"'
 
 
-async def test_what_comes_between_the_look_and_the_write_is_not_replaced(
+async def test_an_object_created_between_the_check_and_the_write_is_not_replaced(
     client: ObjectClient, server: Server
 ) -> None:
     class Overtaken(Fence):
@@ -234,7 +234,7 @@ async def test_too_large_an_object_and_too_many_are_errors(
         await performed(client, LIST % ", files_max: 1", {"path": ""})
 
 
-async def test_what_is_not_there_or_not_allowed_is_permanent(
+async def test_a_missing_object_or_denied_access_is_permanent(
     client: ObjectClient, server: Server
 ) -> None:
     stranger = await a_lake(server, credential="env:WRONG")
@@ -356,7 +356,7 @@ async def test_an_object_that_is_too_large_for_a_copy_goes_to_failed(
     assert names(server) == ["failed/flights-1.csv"]
 
 
-async def test_a_watch_tells_why_it_cannot_look(server: Server) -> None:
+async def test_a_watch_reports_denied_access(server: Server) -> None:
     stranger = await a_lake(server, credential="env:WRONG")
     with pytest.raises(StepError, match="access denied: SignatureDoesNotMatch"):
         await live(stranger, Cluster())

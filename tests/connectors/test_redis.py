@@ -108,7 +108,7 @@ async def test_the_fence_stops_the_entry(client: Redis, server: Program) -> None
     assert await entries(server, "late") == []
 
 
-async def test_a_rejected_credential_is_permanent_and_nobody_there_is_definite(
+async def test_a_rejected_credential_is_permanent_and_an_unreachable_server_is_definite(
     server: Program,
 ) -> None:
     wrong = await opened(server.port, "another-word")
@@ -218,7 +218,7 @@ async def test_a_certificate_is_checked_unless_tls_is_off(client: Redis, server:
     await other.close()
 
 
-async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
+async def test_a_connection_test_reports_the_ping_or_a_refused_connection(
     client: Redis, server: Program
 ) -> None:
     assert await client.test() == "PING succeeded"

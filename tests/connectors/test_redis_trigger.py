@@ -57,7 +57,7 @@ async def blocked(server: Program, readers: int) -> None:
     await poll_until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
 
 
-async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
+async def test_published_messages_are_consumed_with_their_metadata(
     client: Redis, server: Program
 ) -> None:
     await publish(client, "UA1", "UA2")
@@ -104,7 +104,7 @@ async def test_entries_of_others_are_objects_and_what_is_no_input_is_kept_apart(
     assert await pending(server) == 0
 
 
-async def test_what_a_predecessor_was_given_after_its_successor_began_comes_first(
+async def test_a_message_delivered_to_a_stale_predecessor_is_still_processed_first(
     client: Redis, server: Program
 ) -> None:
     """A frozen or cut off node still waits at the server, and is served first."""
@@ -147,7 +147,7 @@ async def test_a_group_may_begin_at_the_end_and_keep_its_order(
     assert submission.stamp.concurrency_key == "late"
 
 
-async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
+async def test_a_server_crash_stops_the_trigger_and_a_restart_loses_nothing(
     client: Redis, server: Program
 ) -> None:
     cluster = Cluster()

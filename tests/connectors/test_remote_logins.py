@@ -97,7 +97,7 @@ async def test_a_server_that_allows_one_try_has_refused_the_credential() -> None
             assert (await refusal(client))[:2] == (ErrorClass.PERMANENT, "credential"), more
 
 
-async def test_one_may_log_in_by_password(tmp_path: Path) -> None:
+async def test_sftp_logs_in_with_a_password(tmp_path: Path) -> None:
     class Asked(asyncssh.SSHServer):
         def password_auth_supported(self) -> bool:
             return True
@@ -128,7 +128,7 @@ async def test_without_tls_only_when_it_is_said(ftp: FileServer) -> None:
     assert "logged in" in await asked(ftp.client(tls="off", ca=None))
 
 
-async def test_a_server_that_tells_all_of_its_files_at_once(tmp_path: Path) -> None:
+async def test_file_operations_work_on_a_server_with_mlsd_and_no_tls(tmp_path: Path) -> None:
     """Another kind than vsftpd: it knows `MLSD`, and no TLS."""
     (tmp_path / "in").mkdir()
     (tmp_path / "in" / "a.csv").write_text("a\n1\n")

@@ -247,9 +247,7 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
             await call(routine, {}, parameters, key=f"of {routine} {parameters}")
 
 
-async def test_who_writes_is_told_to_the_triggers_of_the_database(
-    client: Sql, server: Program
-) -> None:
+async def test_database_triggers_can_read_the_writer_name(client: Sql, server: Program) -> None:
     await query(
         server.port,
         "CREATE TRIGGER noted BEFORE INSERT ON late FOR EACH ROW SET NEW.note = @molecule_writer",

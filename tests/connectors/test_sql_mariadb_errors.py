@@ -80,7 +80,7 @@ async def test_a_deadlock_is_definite(client: Sql, server: Program) -> None:
     assert await rows(server) == [("UA1", 43), ("UA2", 43)]
 
 
-async def test_a_rejected_password_is_permanent_and_nobody_there_is_definite(
+async def test_a_rejected_password_is_permanent_and_an_unreachable_server_is_definite(
     server: Program,
 ) -> None:
     wrong: Sql = a_client("sql", settings(server), {"env:WORD": "another"})
@@ -117,7 +117,7 @@ async def test_the_certificate_is_checked_unless_the_connection_says_otherwise(
     await other.close()
 
 
-async def test_nothing_is_told_to_a_server_that_offers_no_encryption(server: Program) -> None:
+async def test_nothing_is_sent_to_a_server_that_offers_no_tls(server: Program) -> None:
     """So somebody in between gets no password by leaving out one bit of the greeting."""
     heard = asyncio.get_running_loop().create_future()
 

@@ -228,7 +228,7 @@ async def test_whenever_the_worker_dies_each_row_is_taken_once(
     assert tails(cluster) == ["N1", "N2", "N3"]
 
 
-async def test_it_may_begin_behind_what_is_there(client: Sql, database: Database) -> None:
+async def test_from_end_skips_existing_rows(client: Sql, database: Database) -> None:
     trigger = a_trigger("sql.watch", **{**PLANES, "margin": "0s", "from": "end"})
     await database.write("N1", 1)
     cluster = Cluster()
@@ -268,7 +268,7 @@ async def test_rows_that_are_refused_are_dead_letters_and_hold_nothing_up(
         ({"key": "serial"}, "changes has no column serial"),
     ],
 )
-async def test_what_is_not_there_is_said(
+async def test_a_missing_table_or_column_is_reported(
     client: Sql, database: Database, fields: dict[str, str], told: str
 ) -> None:
     with pytest.raises(StepError, match=told):
@@ -287,7 +287,7 @@ async def test_numbers_that_come_again_are_refused(tmp_path: Path) -> None:
     await client.close()
 
 
-async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
+async def test_a_server_crash_stops_the_trigger_and_a_restart_loses_nothing(
     server: Server,
 ) -> None:
     await server.run(
@@ -311,7 +311,7 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
     assert tails(cluster) == ["N1", "N2"]
 
 
-async def test_what_a_synchronisation_wrote_itself_does_not_come_back(server: Server) -> None:
+async def test_a_database_trigger_can_skip_the_writes_of_a_synchronisation(server: Server) -> None:
     """As docs/reference/databases.md tells it: the database's trigger knows the writer."""
     await server.run(
         "DROP TABLE IF EXISTS planes, changes",

@@ -258,7 +258,7 @@ def affinity(**voters: Any) -> dict[str, Any]:
     return dict(pod["affinity"])
 
 
-def test_who_says_where_voters_run_does_not_put_two_on_one_machine() -> None:
+def test_a_custom_affinity_keeps_the_anti_affinity_of_voters() -> None:
     apart = affinity()
     (term,) = apart["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
     assert term["topologyKey"] == "kubernetes.io/hostname"
@@ -334,7 +334,7 @@ def test_nonsense_is_refused_with_its_place(values: dict[str, Any], told: str) -
     assert told in refusal(values)
 
 
-def test_who_installs_it_is_led_to_every_voter(tmp_path: Path) -> None:
+def test_the_install_notes_forward_a_port_to_every_voter(tmp_path: Path) -> None:
     """`doctor` and `ca rotate` ask each of them, whose own names only pods know."""
     values = {"voters": {"replicas": 5}}
     done = helm("install", "molecule", str(CHART), "--dry-run=client", values=values)

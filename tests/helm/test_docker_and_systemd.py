@@ -108,7 +108,7 @@ def test_files_of_a_cluster_whose_making_broke_off_are_made_anew(
     assert serve.load_config(tmp_path / "new" / "n1" / "node.yaml", {}).id == "n1"
 
 
-def test_what_a_disk_knows_is_shown_to_its_machine_alone(
+def test_recovery_mode_listens_only_on_loopback(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))

@@ -45,7 +45,7 @@ SCRIPT = runpy.run_path(str(CHART / "scripts" / "update_voters.py"))
         ("new:ready new:ready new:ready", []),
     ],
 )
-def test_which_voters_are_replaced_next(states: str, replaced: list[int]) -> None:
+def test_the_update_plan_picks_the_next_voters_to_replace(states: str, replaced: list[int]) -> None:
     voters = [
         SCRIPT["Voter"](
             str(ordinal),

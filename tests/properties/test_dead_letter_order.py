@@ -98,7 +98,7 @@ class Story:
 
 @settings(max_examples=100, deadline=None)
 @given(seed=st.integers(0, 2**32), limit=st.integers(1, 3))
-def test_nobody_overtakes_an_open_letter_and_all_come_to_their_end(seed: int, limit: int) -> None:
+def test_no_execution_overtakes_an_open_dead_letter_and_all_finish(seed: int, limit: int) -> None:
     rng = random.Random(seed)
     story = Story(rng, limit)
     state = story.replica.state

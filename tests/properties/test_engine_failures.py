@@ -197,7 +197,7 @@ def may_go_on(process: RunnableProcess, letter: FailedDocument) -> bool:
     crashes=st.sets(st.integers(0, 60), max_size=3),
     seed=st.integers(0, 100_000),
 )
-def test_letters_go_on_without_repeating_an_effect(
+def test_redriven_dead_letters_repeat_no_effect(
     steps: list[Step], number: int, crashes: set[int], seed: int
 ) -> None:
     chance = random.Random(seed)

@@ -47,7 +47,7 @@ def settings_of(text: str) -> dict[str, Any]:
 
 @settings(deadline=None, max_examples=60)
 @given(st.dictionaries(TEXTS, VALUES, max_size=4), st.dictionaries(TEXTS, VALUES, max_size=2))
-def test_what_is_written_is_read_as_it_was(values: Any, address: Any) -> None:
+def test_an_exported_environment_parses_to_the_same_settings(values: Any, address: Any) -> None:
     wanted = {
         "environment": "dev",
         "values": values,

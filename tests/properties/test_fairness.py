@@ -97,7 +97,7 @@ def test_turns_at_a_single_slot_follow_the_weights_within_one(weights: dict[str,
 
 @settings(max_examples=15, deadline=None)
 @given(WEIGHTS, st.integers(1, 6), st.lists(st.integers(0, 5), min_size=40, max_size=40))
-def test_nobody_with_less_than_its_part_is_passed_over_longer_than_weights_say(
+def test_a_process_below_its_share_is_passed_over_only_as_its_weight_allows(
     weights: dict[str, int], slots: int, endings: list[int]
 ) -> None:
     shop = Shop(weights, slots=slots)
@@ -181,7 +181,7 @@ def test_higher_priority_goes_first_whatever_the_shares() -> None:
     assert shop.starts == ["high", "high", "high", "low", "low"]
 
 
-def test_what_comes_back_from_waits_again_and_again_takes_turns_like_all_others() -> None:
+def test_a_process_that_waits_often_does_not_starve_the_others() -> None:
     """Only what was lost goes first: else a process that waits often would starve the rest."""
     shop = Shop({"waits": 1, "other": 1}, slots=1)
     shop.submit("waits", 3)

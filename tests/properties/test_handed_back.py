@@ -60,7 +60,7 @@ def richer(steps: list[Step], chance: random.Random, *, races: bool) -> list[Ste
     races=st.booleans(),
     seed=st.integers(0, 100_000),
 )
-def test_effects_are_the_same_whoever_goes_on(
+def test_effects_are_the_same_after_crashes_and_handovers(
     steps: list[Step],
     number: int,
     ends: tuple[set[int], set[int]],
@@ -106,7 +106,7 @@ def test_effects_are_the_same_whoever_goes_on(
     leaves=st.sets(st.integers(1, 60), max_size=2),
     seed=st.integers(0, 100_000),
 )
-def test_of_parts_in_doubt_none_comes_twice(
+def test_no_effect_in_doubt_is_repeated_after_crashes_and_handovers(
     steps: list[Step], number: int, crashes: set[int], leaves: set[int], seed: int
 ) -> None:
     numbering, chance = Numbering(), random.Random(seed)

@@ -116,7 +116,7 @@ steps:
     dies_2=st.sets(st.integers(0, 40), max_size=4),
     seed=st.integers(0, 100),
 )
-def test_of_two_that_race_exactly_one_wins(
+def test_exactly_one_of_two_racing_executions_wins(
     kind: str, turns: set[int], dies_1: set[int], dies_2: set[int], seed: int
 ) -> None:
     replica, target, process = Replica(), Target(), a_process(kind)

@@ -67,7 +67,7 @@ def test_each_document_is_put_once(crashes: set[int], late: list[int], seed: int
     dies_2=st.sets(st.integers(0, 30), max_size=4),
     late=st.integers(0, 40),
 )
-def test_of_executions_that_race_each_item_goes_to_one(
+def test_each_item_goes_to_only_one_of_two_racing_executions(
     turns: set[int], dies_1: set[int], dies_2: set[int], late: int
 ) -> None:
     replica, target = Replica(), Target()

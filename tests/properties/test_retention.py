@@ -20,7 +20,7 @@ Kept = dict[str, tuple[str, int, list[str], str]]
 @given(st.integers(0, 2**32))
 @example(33_878_893)
 @example(38_194)
-def test_what_is_counted_is_what_live_and_retained_executions_refer_to(seed: int) -> None:
+def test_reference_counts_match_live_and_retained_executions(seed: int) -> None:
     machine = StateMachine()
     kept: Kept = {}
     for data in logs.seeded(seed, 80):

@@ -58,7 +58,7 @@ def with_rounds(draw: st.DrawFn) -> list[Step]:
     unknown=st.lists(st.booleans(), max_size=2),
     seed=st.integers(0, 1_000),
 )
-def test_rounds_on_other_nodes_do_the_same_whatever_the_crashes(
+def test_a_distributed_foreach_has_the_same_effects_despite_crashes(
     steps: list[Step], number: int, crashes: set[int], unknown: list[bool], seed: int
 ) -> None:
     def process(given: list[Step]) -> Any:

@@ -92,7 +92,7 @@ def told_on_the_page() -> dict[str, set[str]]:
     return found
 
 
-def test_every_kind_is_played_and_told_with_its_facts() -> None:
+def test_every_documented_event_kind_occurs_with_its_documented_facts() -> None:
     played: dict[str, set[str]] = defaultdict(set)
     for row in chain(
         of_scenarios(), of_steps_and_answers(), of_ends_without_room(), of_deadlines()
@@ -107,7 +107,7 @@ def test_every_kind_is_played_and_told_with_its_facts() -> None:
     assert dict(played) == told_on_the_page()
 
 
-def test_every_kind_that_the_code_tells_is_on_the_page() -> None:
+def test_every_event_kind_in_the_code_is_documented() -> None:
     cluster = HERE.parents[1] / "molecule" / "cluster"
     source = "\n".join(file.read_text() for file in sorted(cluster.rglob("*.py")))
     result = set(re.findall(r'\.add_event\w*\(\s*state,\s+\w+,\s+"(\w+)"', source))

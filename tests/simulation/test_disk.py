@@ -145,7 +145,7 @@ def test_flipped_byte_is_durable_until_a_copy_is_put_back() -> None:
     assert (damaged, disk.read(FILE)) == (b"o-d", b"old")
 
 
-def test_what_a_failed_sync_was_to_keep_is_seen_until_the_power_is_lost() -> None:
+def test_data_of_a_failed_sync_is_readable_until_a_power_loss() -> None:
     disk = a_disk()
     disk.forgets_failed = disk.is_failing = True
     disk.write(FILE, 0, b"new")

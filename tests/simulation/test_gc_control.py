@@ -12,7 +12,7 @@ class _Run:
         self.itself = self
 
 
-def test_what_outlives_its_run_for_a_moment_is_gone_soon() -> None:
+def test_an_object_that_briefly_outlives_its_run_is_collected_soon() -> None:
     held, runs = None, []
     for _ in range(4):
         with gc_paused():

@@ -138,7 +138,7 @@ def test_abandoned_connection_still_delivers_under_its_old_number() -> None:
     assert ends.heard() == ["old late", "down"]
 
 
-def test_process_that_ends_is_noticed_after_what_it_had_said() -> None:
+def test_a_peer_is_reported_down_only_after_its_last_message() -> None:
     ends = Ends()
     ends.send("last words")
 

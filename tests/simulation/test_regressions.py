@@ -59,7 +59,7 @@ def test_entry_read_back_after_a_kill_survives_a_power_loss(seed: int) -> None:
     assert report.violation is None, report.violation
 
 
-def test_what_a_failed_sync_left_in_memory_is_written_again_by_the_next_life() -> None:
+def test_data_of_a_failed_sync_is_written_again_when_the_journal_reopens() -> None:
     # After a sync that failed the kernel believes that the disk holds what it never took. To sync
     # again is not enough. Until disks forgot that here, nothing missed the second writing.
     disk = a_disk()

@@ -54,7 +54,7 @@ def plain_distributions() -> set[str]:
     return {name for name, _ in seen}
 
 
-def test_they_load_when_every_other_library_is_missing(tmp_path: Path) -> None:
+def test_the_demo_http_and_sqlite_load_without_any_optional_library(tmp_path: Path) -> None:
     plain = {*plain_distributions(), "molecule-runtime"}
     missing = [
         module

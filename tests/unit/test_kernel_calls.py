@@ -32,7 +32,7 @@ def test_a_process_is_signalled_by_its_descriptor_and_unknown_once_it_is_gone() 
 
 
 @pytest.mark.usefixtures("_python")
-def test_a_file_without_a_place_can_be_read_by_a_name_and_is_not_inherited() -> None:
+def test_a_memfd_is_readable_by_path_and_not_inherited() -> None:
     held = kernel_calls.memfd_create("certificate")
     try:
         assert not os.get_inheritable(held)

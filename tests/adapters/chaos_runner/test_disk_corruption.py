@@ -124,7 +124,9 @@ async def test_a_wound_is_refused_with_a_message(folder: Path, what: str) -> Non
 
 
 @pytest.mark.parametrize("what", REPAIRABLE)
-async def test_a_wound_is_mended_and_told_in_the_journal(folder: Path, what: str) -> None:
+async def test_repairable_damage_is_recorded_in_the_journal_when_it_is_opened(
+    folder: Path, what: str
+) -> None:
     for seed in SEEDS:
         data = folder / f"data{seed}"
         shutil.copytree(folder / "data", data)
@@ -143,7 +145,9 @@ def test_a_disk_without_a_record_cannot_be_wounded(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("what", FATAL)
-async def test_what_was_refused_is_told_and_gets_its_files_back(folder: Path, what: str) -> None:
+async def test_fatal_damage_is_confirmed_by_the_refusal_to_start_and_then_undone(
+    folder: Path, what: str
+) -> None:
     node = Started(folder)
     before = contents(node.data)
     damage = a_damage(what)
@@ -179,7 +183,9 @@ async def test_clients_go_on_while_a_wound_is_made(
     assert went_on.is_set()
 
 
-async def test_what_was_mended_is_not_put_back(folder: Path) -> None:
+async def test_files_that_the_node_repaired_are_not_restored_when_the_fault_ends(
+    folder: Path,
+) -> None:
     node = Started(folder)
     damage = a_damage("torn tail")
     await damage.begin(cast("ClusterUnderTest", node))
@@ -194,7 +200,7 @@ async def test_what_was_mended_is_not_put_back(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("what", ["torn tail", "lost CURRENT"])
-async def test_damage_that_nobody_spoke_of_is_not_confirmed(folder: Path, what: str) -> None:
+async def test_damage_that_the_node_did_not_log_is_not_confirmed(folder: Path, what: str) -> None:
     node = Started(folder)
     damage = a_damage(what, seen_within_s=SOON_S)
     await damage.begin(cast("ClusterUnderTest", node))
@@ -217,7 +223,9 @@ async def test_a_node_that_had_nothing_to_damage_is_started_again(folder: Path) 
     assert node.starts == 1
 
 
-async def test_an_older_copy_counts_when_the_node_was_told_of_its_age(folder: Path) -> None:
+async def test_an_older_copy_is_confirmed_once_a_peer_reports_that_the_disk_is_older(
+    folder: Path,
+) -> None:
     node = Started(folder)
     before = contents(node.data)
     fault = RestoreOlderCopy(("n1",), False, seconds=0.0, seen_within_s=SOON_S)

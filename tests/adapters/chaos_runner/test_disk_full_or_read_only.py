@@ -108,7 +108,7 @@ async def test_a_broken_disk_is_confirmed_and_mended(node: Node, tmp_path: Path)
     assert node.deeds == ["killed", "started"]
 
 
-async def test_what_was_put_back_survives_a_broken_disk(node: Node, tmp_path: Path) -> None:
+async def test_restored_files_survive_a_broken_disk(node: Node, tmp_path: Path) -> None:
     kept, data = tmp_path / "kept", tmp_path / "n1" / "data"
     (kept / "journal").mkdir(parents=True)
     (kept / "journal" / "1.segment").write_bytes(b"kept" * 5_000)
@@ -121,7 +121,7 @@ async def test_what_was_put_back_survives_a_broken_disk(node: Node, tmp_path: Pa
     assert (data / "journal" / "1.segment").read_bytes() == b"kept" * 5_000
 
 
-async def test_a_broken_disk_that_nobody_spoke_of_is_not_confirmed(node: Node) -> None:
+async def test_a_broken_disk_that_the_node_did_not_log_is_not_confirmed(node: Node) -> None:
     fault = ReadOnlyDisk(("n1",), unseats=False, seen_within_s=SOON_S)
     await fault.begin(node.cluster())
 

@@ -101,7 +101,7 @@ async def attached(fault: SyncFault, victim: Victim) -> ClusterUnderTest:
     return site
 
 
-async def test_one_sync_fails_and_the_next_one_does_not(victim: Victim) -> None:
+async def test_only_a_single_sync_fails(victim: Victim) -> None:
     assert victim.sync() == "ok"
     fault = a_fault()
     site = await attached(fault, victim)

@@ -112,7 +112,7 @@ async def test_a_caller_who_dials_across_a_cut_is_seen(site: ClusterUnderTest) -
     writer.close()
 
 
-async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(
+async def test_a_one_way_partition_holds_outbound_bytes_and_passes_inbound_bytes(
     site: ClusterUnderTest,
 ) -> None:
     (address,) = site.down
@@ -135,7 +135,9 @@ async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(
     to_one.close()
 
 
-async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: ClusterUnderTest) -> None:
+async def test_a_one_way_partition_without_reverse_traffic_is_not_confirmed(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     writer.write(b"a")
@@ -170,7 +172,7 @@ async def test_a_narrow_link_passes_everything_in_order_and_late(site: ClusterUn
     writer.close()
 
 
-async def test_what_waited_at_a_narrow_link_goes_on_at_once_when_it_is_healed(
+async def test_bytes_queued_at_a_narrow_link_arrive_as_soon_as_it_is_healed(
     site: ClusterUnderTest,
 ) -> None:
     (address,) = site.down
@@ -215,7 +217,7 @@ async def test_a_hole_stalls_the_connection_that_says_much_and_no_other(
     says_little.close()
 
 
-async def test_what_was_lost_arrives_when_the_loss_is_over(site: ClusterUnderTest) -> None:
+async def test_lost_packets_arrive_when_the_packet_loss_ends(site: ClusterUnderTest) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     fault = LossyLinks("packet_loss", ("n1",), 0.0, share=1.0)
@@ -261,7 +263,7 @@ async def test_a_reset_that_broke_nothing_is_not_confirmed(site: ClusterUnderTes
         await made(ConnectionResets(("n1",), 1), site)
 
 
-async def test_a_mood_that_met_nobody_is_not_confirmed(site: ClusterUnderTest) -> None:
+async def test_a_target_fault_that_hit_no_request_is_not_confirmed(site: ClusterUnderTest) -> None:
     fault = TargetMisbehaves(
         "target_fails", TargetBehaviour(failure_probability=1.0), 0.0, hits_within_s=SOON_S
     )
@@ -281,7 +283,7 @@ async def test_a_mood_counts_those_whom_it_harmed_and_passes(site: ClusterUnderT
     assert (await site.http.post("/plain/pay/x")).status_code == 201
 
 
-async def test_a_run_does_not_end_because_no_node_tells_who_follows() -> None:
+async def test_listing_followers_retries_when_the_status_has_no_nodes() -> None:
     """As for a moment between two leaders."""
     nodes = [{"id": "n1", "leader": True, "held": 9}, {"id": "n2", "leader": False, "held": 0}]
     result: list[dict[str, Any]] = [{}, {"nodes": nodes}]

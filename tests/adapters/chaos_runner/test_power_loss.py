@@ -12,7 +12,7 @@ _REFUSAL = volumes.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
 
 
-async def test_what_was_written_over_and_not_synced_is_as_it_was(volume: Volume) -> None:
+async def test_a_power_loss_reverts_an_overwrite_that_was_not_synced(volume: Volume) -> None:
     journal = volume.root / "data" / "journal"
     replace_file(journal, b"synced")
     with journal.open("r+b") as file:

@@ -97,7 +97,9 @@ async def test_a_freeze_is_seen_from_its_beginning_to_its_end(node: _Node) -> No
 
 
 @pytest.mark.parametrize("number", [signal.SIGCONT, signal.SIGKILL])
-async def test_a_freeze_that_somebody_ended_is_none(node: _Node, number: signal.Signals) -> None:
+async def test_a_freeze_ended_by_another_signal_is_not_confirmed(
+    node: _Node, number: signal.Signals
+) -> None:
     fault = Freeze(("n1",), False, 1.0)
     confirming = await seen_frozen(node, fault)
     process_sessions.send_signal(node.mark, node.mark.pid, number)
@@ -130,7 +132,9 @@ async def test_a_restart_of_nothing_is_not_confirmed(node: _Node) -> None:
 
 
 @pytest.mark.parametrize("fault", [Kill(("n1",), False, 0.0), Stop(("n1",), False)])
-async def test_an_end_of_nobody_is_none(node: _Node, fault: Kill | Stop) -> None:
+async def test_killing_or_stopping_a_node_that_is_down_is_not_confirmed(
+    node: _Node, fault: Kill | Stop
+) -> None:
     await node.stop("n1")
     await fault.begin(node.as_site)
 
@@ -138,7 +142,7 @@ async def test_an_end_of_nobody_is_none(node: _Node, fault: Kill | Stop) -> None
         await fault.confirm(node.as_site)
 
 
-async def test_a_kill_tells_how_many_it_met(node: _Node) -> None:
+async def test_a_kill_reports_how_many_processes_it_killed(node: _Node) -> None:
     fault = Kill(("n1",), False, 0.0)
     await fault.begin(node.as_site)
 

@@ -64,7 +64,7 @@ async def test_an_effect_names_the_node_whose_connection_brought_it(
     assert len(asked) == 1  # of one connection once
 
 
-async def test_who_asks_while_an_effect_is_under_way_is_told_no(
+async def test_a_lookup_returns_404_while_its_effect_is_in_progress(
     target: RecordingTarget, http: httpx2.AsyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     toils, asked = asyncio.Event(), asyncio.Event()

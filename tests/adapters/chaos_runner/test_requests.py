@@ -73,7 +73,7 @@ async def test_only_a_definite_refusal_says_that_nothing_happened(
     assert answered.execution == ("e1" if outcome is Outcome.OK else "")
 
 
-async def test_a_request_that_met_nobody_was_refused() -> None:
+async def test_a_request_to_a_closed_port_is_recorded_as_refused() -> None:
     answered = await asked(HistoryRecorder(), f"http://{HOST}:{free_ports(1, first=None)[0]}/")
 
     assert (answered.outcome, answered.code) == (Outcome.REFUSED, "ConnectError")

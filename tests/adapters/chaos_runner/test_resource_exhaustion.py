@@ -141,7 +141,9 @@ async def test_a_process_that_used_nothing_was_not_starved(victim: Victim) -> No
 
 
 @pytest.mark.parametrize("victim", [DOOR], indirect=True)
-async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim: Victim) -> None:
+async def test_a_gateway_without_descriptors_accepts_no_connection_until_the_fault_ends(
+    victim: Victim,
+) -> None:
     pid = victim.process.pid
     before = resource.prlimit(pid, resource.RLIMIT_NOFILE)
     fault = OutOfDescriptors(("n1",), "gateway", seconds=0.0, connect_timeout_s=SOON_S)
@@ -161,7 +163,9 @@ async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim:
 
 
 @pytest.mark.parametrize("victim", [DOOR], indirect=True)
-async def test_a_door_that_serves_is_not_out_of_descriptors(victim: Victim) -> None:
+async def test_descriptor_exhaustion_is_not_confirmed_while_the_gateway_responds(
+    victim: Victim,
+) -> None:
     fault = OutOfDescriptors(("n1",), "gateway", 0.0, seen_within_s=SOON_S, connect_timeout_s=120.0)
     await fault.begin(site(victim))
     await fault.end(site(victim))

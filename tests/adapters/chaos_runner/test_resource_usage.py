@@ -27,7 +27,7 @@ class Nodes:
         return [SessionMember(one.pid, _WAITING, "S") for one in self.living]
 
 
-async def test_a_process_is_compared_with_itself_and_one_that_ended_with_nobody(
+async def test_only_a_process_that_still_runs_gets_a_final_measurement(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(resource_usage, "_POLL_S", 0.0)

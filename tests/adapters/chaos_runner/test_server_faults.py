@@ -95,7 +95,7 @@ async def test_a_slow_server_answers_late(broker: Server) -> None:
 
 
 @pytest.mark.parametrize("kind", [SlowServer, DropServerResponses])
-async def test_what_nobody_ran_into_is_not_confirmed(
+async def test_a_server_fault_that_hit_no_request_is_not_confirmed(
     broker: Server, kind: type[ServerFault]
 ) -> None:
     with pytest.raises(NotConfirmed, match=f"the {BROKER} "):

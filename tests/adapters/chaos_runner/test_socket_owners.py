@@ -30,7 +30,7 @@ async def test_a_connection_belongs_to_the_process_that_made_it() -> None:
     assert (found, of_others) == ("here", "")
 
 
-def test_a_port_without_a_connection_is_nobodys() -> None:
+def test_a_port_without_a_connection_has_no_owner() -> None:
     assert SocketOwners(lambda: {os.getpid(): "here"}).owner_of((HOST, 1), (HOST, 2)) == ""
     assert socket_owners.is_supported()
 

@@ -64,7 +64,7 @@ async def node() -> AsyncIterator[OneWorker]:
     await made.target.stop()
 
 
-async def test_who_sent_a_once_request_is_stopped_before_it_is_answered(node: OneWorker) -> None:
+async def test_the_sender_of_a_once_request_is_frozen_before_the_response(node: OneWorker) -> None:
     site, fault = cast("ClusterUnderTest", node), FreezeInOnce(("n1",), False, 0.0)
     async with asyncio.TaskGroup() as group:
         group.create_task(fault.begin(site))
@@ -77,7 +77,7 @@ async def test_who_sent_a_once_request_is_stopped_before_it_is_answered(node: On
     assert (await worker.wait(), node.target.response_hooks) == (0, [])
 
 
-async def test_who_sent_a_request_with_a_key_is_not_stopped(node: OneWorker) -> None:
+async def test_the_sender_of_a_keyed_request_is_not_frozen(node: OneWorker) -> None:
     site, fault = cast("ClusterUnderTest", node), FreezeInOnce(("n1",), False, 0.0)
     beginning = asyncio.create_task(fault.begin(site))
     assert await (await node.call("/keyed/pay/x")).wait() == 0

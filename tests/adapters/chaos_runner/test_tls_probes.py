@@ -70,7 +70,7 @@ async def test_a_port_lets_in_only_whose_certificate_is_good(
         assert await tls_probes.accepts_client(address, caller) is is_let_in
 
 
-async def test_a_port_where_nobody_listens_has_refused_nobody(tmp_path: Path) -> None:
+async def test_probes_of_a_closed_port_return_no_result(tmp_path: Path) -> None:
     address = f"{HOST}:{cluster_folder.free_ports(1, first=None)[0]}"
 
     assert await tls_probes.presented_certificate(address) is None

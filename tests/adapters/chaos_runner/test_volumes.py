@@ -33,7 +33,7 @@ def test_a_full_disk_takes_nothing_until_it_is_emptied(volume: Volume, tmp_path:
     assert refusal(data / "new", b"x" * 10_000) is None
 
 
-async def test_a_broken_disk_refuses_whoever_has_a_file_open(
+async def test_a_broken_disk_refuses_writes_to_a_file_that_is_already_open(
     volume: Volume, tmp_path: Path
 ) -> None:
     data = tmp_path / "n1" / "data"

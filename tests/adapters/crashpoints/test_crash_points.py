@@ -40,7 +40,7 @@ def test_a_journal_recovers_from_every_state() -> None:
     assert result.points >= POINTS_MIN["journal"]
 
 
-def test_what_recovery_logs_is_no_part_of_the_printed_result(
+def test_recovery_logs_go_to_stderr_and_not_into_the_printed_result(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def telling(case: CrashState) -> str:
@@ -56,7 +56,7 @@ def test_what_recovery_logs_is_no_part_of_the_printed_result(
 
 
 @pytest.mark.parametrize("script", sorted(SCRIPTS))
-def test_what_was_told_to_be_durable_outlives_a_loss_of_power(script: str) -> None:
+def test_acknowledged_writes_survive_a_power_loss(script: str) -> None:
     folder, made = recorded(script)
     cases = after_power_losses(script, folder, list(made))
 

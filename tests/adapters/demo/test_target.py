@@ -21,7 +21,7 @@ async def test_the_desk_counts_every_call_even_under_one_key(tmp_path: Path) -> 
     assert lines == [{"kind": "told", "key": "k", **LATE}] * 2
 
 
-async def test_the_desk_tells_what_it_knows(tmp_path: Path) -> None:
+async def test_the_desk_returns_404_until_a_late_flight_is_posted(tmp_path: Path) -> None:
     ledger = Ledger(tmp_path / "desk.jsonl")
     async with TestClient(TestServer(target.application(ledger, delay_s=0))) as client:
         unknown = await client.get("/late/UA1545/2013-01-01T10:00:00Z")

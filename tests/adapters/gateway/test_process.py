@@ -188,7 +188,7 @@ async def test_gateway_that_stops_tells_a_held_caller_the_key_to_ask_again_with(
     assert body["idempotency_key"] in node.node_client.keys
 
 
-async def test_gateway_that_stops_in_the_middle_of_a_call_says_that_nobody_knows(
+async def test_gateway_that_stops_during_a_call_reports_an_unknown_outcome(
     node: Node,
 ) -> None:
     server = await node.serve_door()
@@ -238,7 +238,7 @@ async def test_gateway_ends_with_its_parent(node: Node) -> None:
     os.close(gateway)
 
 
-async def test_gateway_started_by_nobody_says_how_to_start_a_node(node: Node) -> None:
+async def test_gateway_started_without_a_node_config_says_how_to_start_a_node(node: Node) -> None:
     environ = node.environ()
     del environ["MOLECULE_NODE_CONFIG"]
     process = await asyncio.create_subprocess_exec(

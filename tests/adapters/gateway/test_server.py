@@ -228,7 +228,7 @@ class TestBounds:
             server.stop()
 
 
-async def test_caller_that_goes_away_is_waited_for_by_nobody(
+async def test_caller_that_disconnects_cancels_its_call_to_the_node(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.stuck = True

@@ -103,7 +103,7 @@ async def scraped(url: str, authority: Authority) -> str:
         return (await client.get(f"{url}/metrics", headers=accepted)).text
 
 
-async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
+async def test_spans_of_both_owners_and_their_requests_share_one_trace(
     node_client: FakeGatewayService, authority: Authority, collector: Collector
 ) -> None:
     listeners = [a_listener(method=method, reply="accepted") for method in ("POST", "GET")]

@@ -48,7 +48,7 @@ def test_nodes_know_only_the_digest_of_the_token(tmp_path: Path) -> None:
     assert kept == hashlib.sha256(place.token.encode()).hexdigest()
 
 
-def test_the_context_names_addresses_authority_and_token(tmp_path: Path) -> None:
+def test_the_context_file_has_the_addresses_ca_and_api_token(tmp_path: Path) -> None:
     place = cluster_folder.create(tmp_path, Layout(nodes=3))
     context = json.loads((tmp_path / "context.json").read_text())
     assert context["urls"] == [node.url for node in place.nodes]
@@ -112,7 +112,7 @@ def test_a_list_that_cannot_be_written_leaves_the_old_one(
     assert cluster_folder.load(tmp_path) == made
 
 
-def test_a_node_that_nobody_could_find_again_does_not_run(
+def test_a_node_whose_pid_file_cannot_be_written_is_stopped(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = LocalCluster(cluster_folder.create(tmp_path, Layout(nodes=1)))
@@ -163,7 +163,7 @@ def a_newcomer(folder: Path, host: str, **response: object) -> NodeConfig:
     return config_of(folder / "own", "n2")
 
 
-def test_a_newcomer_that_others_reach_by_a_name_listens_everywhere(tmp_path: Path) -> None:
+def test_a_joining_node_with_a_host_name_listens_on_all_interfaces(tmp_path: Path) -> None:
     """Many machines take their own name for 127.0.1.1, where no other machine comes."""
     joined = a_newcomer(tmp_path, "n2.example.com")
     assert (joined.rpc, joined.http) == ("n2.example.com:7001", "n2.example.com:7000")
@@ -177,7 +177,7 @@ def test_a_joining_voter_gets_the_hub_and_site_settings(tmp_path: Path) -> None:
     assert (joined.hub.public, joined.site.environments) == (("hub.example.com:443",), ("prod",))
 
 
-def test_a_newcomer_beside_the_others_listens_to_this_machine_alone(tmp_path: Path) -> None:
+def test_a_joining_node_on_loopback_listens_only_on_loopback(tmp_path: Path) -> None:
     joined = a_newcomer(tmp_path, "127.0.0.1")
     assert (joined.rpc_listen, joined.http_listen) == ("", "")
 
@@ -201,7 +201,7 @@ def test_worker_nodes_dial_the_voters_and_are_no_address_for_callers(tmp_path: P
     assert [node.role for node in cluster_folder.load(tmp_path).nodes] == ["voter", "worker"]
 
 
-def test_a_new_cluster_takes_no_port_that_somebody_has(tmp_path: Path) -> None:
+def test_a_new_cluster_refuses_a_port_that_is_in_use(tmp_path: Path) -> None:
     with socket.create_server((cluster_folder.HOST, 0)) as somebody:
         port = somebody.getsockname()[1]
         with pytest.raises(OSError, match="in use") as refused:
@@ -211,7 +211,7 @@ def test_a_new_cluster_takes_no_port_that_somebody_has(tmp_path: Path) -> None:
     assert not (tmp_path / "new").exists()
 
 
-def test_what_went_wrong_is_told_from_the_log_once_and_without_what_went_well(
+def test_a_log_excerpt_has_each_error_once_and_no_other_entries(
     tmp_path: Path,
 ) -> None:
     log = tmp_path / "log.jsonl"

@@ -99,7 +99,7 @@ async def test_a_signal_to_one_process_reaches_no_other_session(tmp_path: Path) 
     await process_sessions.stop(other, grace_s=5)
 
 
-async def test_the_log_is_written_also_where_whoever_asks_has_no_input(tmp_path: Path) -> None:
+async def test_the_log_is_written_when_the_caller_has_closed_stdin(tmp_path: Path) -> None:
     """Its number is then that of the input."""
     code = f"""
 import os, sys

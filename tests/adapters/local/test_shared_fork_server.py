@@ -77,7 +77,7 @@ async def test_a_forked_supervisor_is_what_its_command_would_be(nodes: Nodes) ->
     await process_sessions.wait_until_exited(mark, within_s=PATIENCE_S)
 
 
-async def test_nodes_outlive_the_nursery_and_others_are_started_after_it(nodes: Nodes) -> None:
+async def test_nodes_outlive_the_shared_fork_server_and_new_nodes_still_start(nodes: Nodes) -> None:
     first = nodes.start("n1")
     os.kill(nursery(), signal.SIGKILL)
     second = nodes.start("n2")
@@ -87,7 +87,7 @@ async def test_nodes_outlive_the_nursery_and_others_are_started_after_it(nodes: 
         assert process_sessions.is_running(mark)
 
 
-async def test_a_supervisor_has_what_libraries_were_told_when_they_were_imported(
+async def test_a_new_fork_server_gets_the_environment_variables_set_at_import(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A fork server of its own, which takes the place of the first, shows what it passes on."""
@@ -134,7 +134,7 @@ async def test_a_node_with_a_preloaded_library_is_started_by_its_command(
     assert b"MOLECULE_NODE_CONFIG=" in environ
 
 
-async def test_who_is_not_waited_for_any_more_never_runs(
+async def test_a_fork_that_timed_out_starts_no_second_supervisor(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As when a machine is so busy that the one who started it gave up."""

@@ -82,7 +82,7 @@ async def test_a_report_that_nobody_takes_ends_after_its_time(tmp_path: Path) ->
     assert not is_told
 
 
-def test_whoever_joined_since_the_start_is_told_and_whoever_left_is_not(tmp_path: Path) -> None:
+def test_voter_addresses_follow_membership_changes_since_the_start(tmp_path: Path) -> None:
     settings = {
         "id": "n1",
         "rpc": "a:1",

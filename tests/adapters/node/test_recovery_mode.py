@@ -56,7 +56,7 @@ async def test_every_change_is_refused_and_says_why(node: OneNode, tmp_path: Pat
         await read(service, "executions", fresh=True)
 
 
-async def test_it_is_never_ready_and_shows_nothing_to_strangers(
+async def test_recovery_mode_is_never_ready_and_requires_authentication(
     node: OneNode, tmp_path: Path
 ) -> None:
     service = shown(node, tmp_path)
@@ -66,7 +66,7 @@ async def test_it_is_never_ready_and_shows_nothing_to_strangers(
         await read(service, "executions", credentials=d.Credentials(bearer="another"))
 
 
-def test_where_there_is_nothing_to_show_no_folder_is_prepared(
+def test_recovery_mode_without_voter_data_is_refused_and_creates_no_folder(
     node: OneNode, tmp_path: Path
 ) -> None:
     empty: NodeConfig = node.config.model_copy(update={"data": str(tmp_path / "none")})

@@ -70,7 +70,7 @@ def test_a_pod_that_is_stopped_while_it_reads_its_data_does_not_kill_its_node(
     assert ended.returncode == 7, signal.Signals(-ended.returncode)
 
 
-def test_what_may_pass_by_itself_never_keeps_a_node_down(tmp_path: Path) -> None:
+def test_a_transient_startup_failure_does_not_exit_as_a_config_error(tmp_path: Path) -> None:
     """Behind 78 nobody starts it again: a disk or a network that comes late would cost a person."""
     ended = started(FAILING, tmp_path)
     assert ended.stdout.splitlines() == ["78 ", "1 ", "78 78", "1 1"]

@@ -133,7 +133,7 @@ async def test_an_instant_that_is_not_known_is_refused_and_leaves_nothing(
     assert [path.name for path in data.iterdir()] == ["lock"]
 
 
-async def test_it_ends_before_a_piece_that_is_missing_or_damaged(tmp_path: Path) -> None:
+async def test_replay_stops_before_a_missing_or_damaged_segment(tmp_path: Path) -> None:
     story = Story(tmp_path / "backups")
     file = await story.tell()
     first, second = sorted(story.folder.glob("*.log"))

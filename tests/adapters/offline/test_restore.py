@@ -29,7 +29,7 @@ def a_replica() -> Replica:
     return replica
 
 
-async def test_a_backup_is_proved_and_told(tmp_path: Path) -> None:
+async def test_verifying_a_backup_reports_its_contents_and_age(tmp_path: Path) -> None:
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS + HOUR_MS)
     assert result["executions"] == {"ASSIGNED": 1}
@@ -40,7 +40,7 @@ async def test_a_backup_is_proved_and_told(tmp_path: Path) -> None:
     )
 
 
-async def test_a_backup_of_a_later_version_may_tell_more_of_itself(
+async def test_unknown_manifest_fields_of_a_later_version_are_ignored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def with_more(manifest: Manifest) -> dict[str, object]:
@@ -128,7 +128,7 @@ async def test_a_node_that_begins_in_the_folder_meanwhile_keeps_its_data(
     assert (data / "identity.json").exists()
 
 
-async def test_a_cluster_that_lives_is_not_overruled_by_its_backup(tmp_path: Path) -> None:
+async def test_a_restore_is_refused_while_a_peer_is_reachable(tmp_path: Path) -> None:
     """One voter with a new disk: the others hold more than any backup, and would stop for it."""
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     server = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.1", 0)
@@ -142,7 +142,7 @@ async def test_a_cluster_that_lives_is_not_overruled_by_its_backup(tmp_path: Pat
 
 
 @pytest.mark.parametrize(("cluster", "sandbox"), [("other", False), ("test", True)])
-async def test_the_name_of_the_cluster_is_said_on_purpose(
+async def test_the_cluster_name_must_differ_exactly_when_restoring_to_a_sandbox(
     tmp_path: Path, cluster: str, sandbox: bool
 ) -> None:
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])

@@ -74,7 +74,7 @@ async def test_the_loss_is_listed_and_what_was_active_is_held(tmp_path: Path) ->
     assert after.identity.birth != before.identity.birth
 
 
-async def test_it_can_be_repeated_when_it_was_broken_off(tmp_path: Path) -> None:
+async def test_an_interrupted_recovery_can_be_repeated(tmp_path: Path) -> None:
     data = survivor(tmp_path / "n1")
     identity = (data / "identity.json").read_bytes()
     await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS)
@@ -117,7 +117,7 @@ async def test_a_lost_voter_that_answers_is_not_lost(tmp_path: Path) -> None:
         (["n1", "n2"], InvalidInput, "n1"),
     ],
 )
-async def test_it_is_refused_while_another_way_is_open(
+async def test_recovery_is_refused_with_a_surviving_majority_or_invalid_lost_voters(
     tmp_path: Path, lost: list[str], error: type[Exception], told: str
 ) -> None:
     data = survivor(tmp_path / "n1")
@@ -125,7 +125,7 @@ async def test_it_is_refused_while_another_way_is_open(
         await survivor_recovery.recover(config(data), lost, now_ms=NOW_MS)
 
 
-def test_who_was_left_behind_learns_it_and_nobody_listens_to_it() -> None:
+def test_a_voter_left_out_of_a_recovery_stops_and_is_ignored() -> None:
     def member(name: str, birth: str, generation: int) -> Formation:
         births = {name: birth}
         return Formation("test", name, (name,), birth, births, True, generation)

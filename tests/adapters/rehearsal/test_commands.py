@@ -15,7 +15,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_what_new_writes_holds_at_once(capsys: pytest.CaptureFixture[str]) -> None:
+def test_scaffolded_processes_pass_their_own_tests(capsys: pytest.CaptureFixture[str]) -> None:
     for trigger in _TRIGGERS:
         assert main.main(["process", "new", trigger.replace(".", "-"), "--trigger", trigger]) == 0
     # A module of the user's must not stand in for one of ours.

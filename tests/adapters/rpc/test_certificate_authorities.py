@@ -34,7 +34,7 @@ def test_a_change_of_authority_has_three_steps_and_ends_with_the_new_one_alone()
     assert new.subject == old.subject
 
 
-def test_who_signs_is_the_first_authority_of_the_file_in_every_step() -> None:
+def test_the_first_ca_of_the_file_signs_in_every_rotation_step() -> None:
     for step in steps():
         signer = certificate_authorities.signing_pair(step.authorities_pem, step.key_pem)
         assert signer.certificate_pem == certificate_authorities.to_pem(

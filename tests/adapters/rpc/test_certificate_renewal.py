@@ -61,7 +61,7 @@ def test_a_renewed_certificate_has_the_names_and_the_key_of_the_old_one_and_a_ne
         assert after.expires_at == later + timedelta(days=90)
 
 
-def test_nobody_renews_the_name_of_another_node_or_what_another_authority_signed() -> None:
+def test_renewal_refuses_a_certificate_of_another_node_or_ca() -> None:
     wanted = certificate_signing.create_request("n2")
     stranger = certificates.create_authority("local")
     for authority, why in ((CA, "cannot renew the certificate of"), (stranger, "not signed by")):

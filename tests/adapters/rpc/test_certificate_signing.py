@@ -38,7 +38,7 @@ def test_a_certificate_of_the_gateway_is_no_node(tmp_path: Path) -> None:
         loaded(tmp_path, KeyPair(made, wanted.key_pem))
 
 
-def test_what_is_no_request_is_refused() -> None:
+def test_an_invalid_signing_request_is_refused() -> None:
     with pytest.raises(InvalidInput, match="not a valid PEM"):
         certificate_signing.sign(CA, b"hello", cluster="local", node="n4", addresses=[])
 

@@ -161,7 +161,7 @@ async def test_link_that_breaks_during_a_call_leaves_the_outcome_unknown() -> No
         grpc.StatusCode.DATA_LOSS,
     ],
 )
-def test_what_the_library_says_of_a_killed_process_leaves_the_outcome_unknown(
+def test_grpc_codes_of_a_killed_process_map_to_an_unknown_outcome(
     code: grpc.StatusCode,
 ) -> None:
     none = grpc.aio.Metadata()

@@ -172,7 +172,7 @@ async def test_an_oversized_message_fails_only_its_call(
     assert node.streams == 1
 
 
-async def test_nobody_knows_what_became_of_a_call_whose_stream_broke(
+async def test_a_call_on_a_broken_stream_has_an_unknown_outcome(
     node: Node, calls: SocketNodeClient
 ) -> None:
     server = await node.start()

@@ -121,7 +121,7 @@ async def test_a_node_that_leads_no_more_says_so_and_the_stream_goes_on(
     assert leader.streams == 1
 
 
-async def test_what_was_said_on_a_stream_that_broke_is_unknown(
+async def test_a_proposal_on_a_broken_stream_has_an_unknown_outcome(
     leader: Leader, asking: Asking
 ) -> None:
     server = await leader.start()
@@ -165,7 +165,7 @@ async def test_a_call_that_nobody_waits_for_any_more_is_given_up(
     await server.stop(0)
 
 
-async def test_what_could_not_be_sent_is_refused_for_sure(asking: Asking) -> None:
+async def test_an_unsent_proposal_fails_definitely(asking: Asking) -> None:
     with pytest.raises(Unavailable) as away:
         await asking.streams.propose("n1", asked())
     with pytest.raises(NoLeader) as unknown:

@@ -55,12 +55,16 @@ async def test_a_document_that_cannot_be_read_here_comes_from_another_voter(
     assert await of(store, LARGE).get(DIGEST) == LARGE
 
 
-async def test_it_is_not_called_lost_when_nobody_else_has_it(store: DocumentStore) -> None:
+async def test_an_unreadable_document_without_another_copy_is_unavailable_and_not_lost(
+    store: DocumentStore,
+) -> None:
     """The next try may read it."""
     with pytest.raises(Unavailable, match="could not be read from n1"):
         await of(store, None).get(DIGEST)
 
 
-async def test_it_is_mended_when_it_comes_again(store: DocumentStore) -> None:
+async def test_an_unreadable_document_is_repaired_when_it_is_stored_again(
+    store: DocumentStore,
+) -> None:
     await store.put(LARGE)
     assert await store.get(DIGEST) == LARGE

@@ -120,7 +120,7 @@ async def test_a_file_from_before_there_were_sums_opens_with_all_that_is_in_it(
     await store.close()
 
 
-async def test_what_is_written_into_such_a_file_has_sums(tmp_path: Path) -> None:
+async def test_new_rows_in_a_file_from_before_checksums_have_checksums(tmp_path: Path) -> None:
     path = await as_before_sums(tmp_path / "state.db")
     store = await StateStore.open(path, limits=LIMITS)
     store.stage(marked(2, timeline=(an_event(index=2)._replace(body=b"went on"),)))

@@ -41,7 +41,7 @@ def _fill(volume: Path, *, leave: int = 0, name: str = "filler") -> Path:
     return path
 
 
-def test_it_is_allocated_and_counts_as_available(volume: Path) -> None:
+def test_the_reserve_is_allocated_and_counts_as_available(volume: Path) -> None:
     reserve = DiskReserve(volume, SETTINGS)
     before = reserve.measure()
     kept = reserve.adjust()
@@ -55,7 +55,7 @@ def test_on_a_roomy_volume_it_need_not_be_allocated(volume: Path) -> None:
     assert DiskReserve(volume, settings).adjust().reserve_held_bytes == 0
 
 
-def test_it_gives_way_when_others_took_the_rest_and_returns_with_room(volume: Path) -> None:
+def test_the_reserve_shrinks_on_a_full_disk_and_grows_back_with_free_space(volume: Path) -> None:
     reserve = DiskReserve(volume, SETTINGS)
     reserve.adjust()
     filler = _fill(volume)

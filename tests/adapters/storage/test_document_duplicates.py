@@ -83,7 +83,7 @@ async def test_a_damaged_document_is_missing_also_when_the_disk_has_no_room_to_k
     assert not list((tmp_path / "documents" / "damaged").iterdir())
 
 
-async def test_a_damaged_document_is_not_handed_out_when_the_disk_takes_no_word_of_it(
+async def test_a_damaged_document_is_not_returned_even_if_quarantining_it_fails(
     store: DocumentStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> bool:
@@ -98,7 +98,9 @@ async def test_a_damaged_document_is_not_handed_out_when_the_disk_takes_no_word_
     assert store.damaged_total == 1
 
 
-async def test_what_is_held_stays_for_a_day_at_most(store: DocumentStore, clock: Clock) -> None:
+async def test_a_hold_keeps_a_document_for_at_most_a_day(
+    store: DocumentStore, clock: Clock
+) -> None:
     digest = (await store.put(LARGE)).digest
     with store.hold({digest}):
         clock.now_ms += 23 * HOUR_MS

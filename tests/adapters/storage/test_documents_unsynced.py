@@ -36,7 +36,7 @@ def in_one_folder() -> tuple[bytes, bytes]:
     raise AssertionError
 
 
-async def test_who_waits_behind_a_sync_that_failed_is_promised_nothing(
+async def test_a_write_queued_after_a_failed_sync_fails_too(
     store: DocumentStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     small = await store.put(SMALL)

@@ -96,7 +96,7 @@ async def test_executions_that_have_not_ended_are_never_swept(store: StateStore)
     assert len(await store.timeline("live", limit=10)) == 1
 
 
-async def test_the_place_outlives_a_restart(store: StateStore, tmp_path: Path) -> None:
+async def test_the_sweep_position_survives_a_restart(store: StateStore, tmp_path: Path) -> None:
     await _fill(store)
     await _swept(store, timelines=3_000)
     await store.close()
@@ -117,7 +117,9 @@ async def test_usage_counts_what_each_class_takes(store: StateStore) -> None:
     assert used["dead_letters"][0] == 1
 
 
-async def test_the_oldest_of_a_class_tells_how_far_a_horizon_reaches(store: StateStore) -> None:
+async def test_oldest_and_ended_count_respect_the_retention_class_and_time_range(
+    store: StateStore,
+) -> None:
     await _fill(store)
     completed, failed = RetentionClass.COMPLETED_DOCUMENTS, RetentionClass.FAILED_DOCUMENTS
     assert await store.oldest(completed, from_ms=0, before_ms=10**9, count=3) == 4_000
@@ -127,7 +129,7 @@ async def test_the_oldest_of_a_class_tells_how_far_a_horizon_reaches(store: Stat
     assert await store.ended_count(RetentionClass.HISTORY, from_ms=0, before_ms=10**9) == 6
 
 
-async def test_what_was_cancelled_is_kept_and_goes_like_what_failed(store: StateStore) -> None:
+async def test_cancelled_executions_have_the_retention_of_failed_ones(store: StateStore) -> None:
     ends = tuple(
         an_end(name, ended_at_ms=at_ms, state=state)
         for name, at_ms, state in (("e1", 1_000, "FAILED"), ("e2", 2_000, "CANCELLED"))
@@ -161,7 +163,7 @@ async def test_the_file_becomes_smaller_after_a_purge(store: StateStore, tmp_pat
     assert left < 400 * 8_000 // 10
 
 
-async def test_what_was_taken_back_stays_known_to_later_tries(store: StateStore) -> None:
+async def test_a_sweep_keeps_the_timeline_of_a_compensated_execution(store: StateStore) -> None:
     """By itself, or by another try: the documents go, the lines that say so do not."""
     rows = [an_end(f"e{number}")._replace(body=b"{}") for number in (1, 2, 3)]
     lines = (

@@ -86,7 +86,7 @@ class Hanging:
 
 
 @pytest.mark.parametrize("peer", ["gone", "hangs", "hangs behind the last chunk"])
-async def test_an_offer_that_nobody_takes_holds_nothing_open(
+async def test_a_snapshot_that_the_peer_does_not_accept_leaves_no_reader_open(
     peer: str, store: StateStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_transfers, "_CHUNK_TIMEOUT_SECONDS", 0.05)

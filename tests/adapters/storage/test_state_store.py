@@ -125,9 +125,7 @@ async def test_payloads_are_read_together_wherever_they_are(store: StateStore) -
     "question",
     [sql_queries.PAYLOAD, sql_queries.payloads(3), sql_queries.HISTORY_ONE, sql_queries.TIMELINE],
 )
-def test_what_is_asked_for_one_execution_is_found_by_an_index(
-    question: str, tmp_path: Path
-) -> None:
+def test_queries_for_one_execution_use_an_index(question: str, tmp_path: Path) -> None:
     schema.create(tmp_path / "state.db")
     with closing(sqlite3.connect(tmp_path / "state.db")) as connection:
         values = ["x"] * question.count("?")
@@ -262,7 +260,7 @@ async def test_dead_letters_are_listed_and_shown_before_they_are_on_disk(
     assert (await store.dead_letters(query, limit=9)).rows == tuple(reversed(letters[:3]))
 
 
-async def test_purged_letters_are_gone_at_once_and_pages_go_on_behind_them(
+async def test_purged_dead_letters_disappear_at_once_and_paging_skips_them(
     store: StateStore,
 ) -> None:
     letters = tuple(a_dead_letter(index) for index in (1, 2, 3, 4))

@@ -98,7 +98,7 @@ async def test_a_forked_child_is_what_its_command_would_be(starter: ChildStarter
     }
 
 
-async def test_how_it_was_ended_is_told_and_nobody_else_gets_a_late_signal(
+async def test_a_killed_child_reports_its_signal_and_cannot_be_signalled_again(
     starter: ChildStarter,
 ) -> None:
     child = await starter.start(module("waits"), {})
@@ -109,7 +109,7 @@ async def test_how_it_was_ended_is_told_and_nobody_else_gets_a_late_signal(
         child.terminate()
 
 
-async def test_who_is_asked_to_end_before_it_begins_ends(starter: ChildStarter) -> None:
+async def test_a_child_terminated_before_it_starts_exits_by_sigterm(starter: ChildStarter) -> None:
     """A node that is stopped while it starts; nobody waits until it is killed."""
     child = await starter.start(module("waits"), {})
     assert isinstance(child, ForkedChild)

@@ -13,7 +13,7 @@ from molecule.supervisor.memory_cgroup import MemoryCgroup
 EATER = "import sys; sys.stdin.readline(); x = bytearray(400 * 1024 * 1024); print(len(x))"
 
 
-def test_where_there_are_no_groups_everything_works_without(tmp_path: Path) -> None:
+def test_no_cgroup_is_created_without_a_cgroup_mount(tmp_path: Path) -> None:
     assert MemoryCgroup.create("w1", bytes_max=1, mount=tmp_path / "nowhere") is None
 
 

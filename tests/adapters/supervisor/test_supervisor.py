@@ -67,7 +67,7 @@ async def test_workers_of_a_dead_node_are_reaped_before_its_end_is_reported(
     ]
 
 
-async def test_every_life_of_the_node_has_its_own_name_and_its_own_report(tmp_path: Path) -> None:
+async def test_each_run_of_the_node_has_its_own_id_and_death_report(tmp_path: Path) -> None:
     supervisor = a_supervisor(tmp_path, "exit 1", f"exit {EXIT_RESTART}", f"exit {EXIT_CONFIG}")
     assert await ran(supervisor) == EXIT_CONFIG
     lives = (tmp_path / "lives.txt").read_text(encoding="utf-8").splitlines()
@@ -86,7 +86,7 @@ async def test_death_of_a_worker_is_told_to_the_node_with_its_signal(tmp_path: P
     assert told(tmp_path) == ["node heard w1 exit=-9 same_pid=True"]
 
 
-async def test_a_worker_that_ended_just_before_it_is_killed_ends_nobody_else(
+async def test_killing_a_worker_that_just_exited_affects_no_other_process(
     tmp_path: Path,
 ) -> None:
     supervisor = a_supervisor(tmp_path, f"kill worker and exit {EXIT_CONFIG}")
@@ -120,7 +120,7 @@ async def test_a_worker_that_cannot_be_started_is_told_as_dead(tmp_path: Path) -
     assert "no-program" in heard
 
 
-async def test_a_machine_without_room_for_a_process_ends_nobody(
+async def test_a_spawn_that_fails_with_eagain_is_retried(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start, refused = asyncio.create_subprocess_exec, Counter[str]()
@@ -172,7 +172,7 @@ async def test_no_child_costs_a_thread() -> None:
     assert (await run.communicate())[0] == b"1\n0\n"
 
 
-async def test_ends_of_gateways_are_told_to_each_life_of_the_node(tmp_path: Path) -> None:
+async def test_gateway_exits_are_reported_to_each_run_of_the_node(tmp_path: Path) -> None:
     (tmp_path / "gateway.txt").write_text("3", encoding="utf-8")
     hear = "hear of gateways and exit"
     assert await ran(a_supervisor(tmp_path, f"{hear} 1", f"{hear} {EXIT_CONFIG}")) == EXIT_CONFIG

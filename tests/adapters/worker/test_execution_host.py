@@ -273,7 +273,7 @@ async def test_a_document_that_no_voter_has_ends_the_execution_instead_of_leavin
         assert end.error_code == "word_refused"
 
 
-async def test_the_door_is_evaluated_with_the_error_of_each_input_apart() -> None:
+async def test_admission_returns_a_separate_result_for_each_input() -> None:
     async with Working() as node:
         version = await with_package(node)
         inputs = [payload.encode_documents(documents({"n": 7})), b"no documents"]
@@ -295,7 +295,7 @@ async def test_faults_of_a_repository_are_answered_all_at_once() -> None:
         assert not reply.versions
 
 
-async def test_a_careful_attempt_begins_a_step_only_when_the_node_has_heard_of_it() -> None:
+async def test_a_careful_attempt_starts_a_step_only_after_the_node_acknowledges_it() -> None:
     """Else the step that kills its worker could die unnamed."""
 
     def is_of(step: str) -> Callable[[w.FromWorker], bool]:

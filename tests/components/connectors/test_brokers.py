@@ -54,7 +54,7 @@ def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, t
         ("message_type: '${long}'", "longer than 255 bytes"),
     ],
 )
-def test_what_a_message_cannot_carry_is_a_fault_of_the_document(fields: str, told: str) -> None:
+def test_invalid_message_fields_raise_a_step_error(fields: str, told: str) -> None:
     step = a_step(f"{{type: amqp.publish, connection: b, routing_key: q, {fields}}}").component
     with pytest.raises(StepError, match=told):
         step.prepare(a_document({"n": 1, "long": "x" * 256}), a_context())

@@ -111,7 +111,7 @@ async def test_a_sqlite_file_is_looked_at_and_never_made(tmp_path: Path) -> None
     assert "not a SQLite database" in (await refusal("sql", settings))[1]
 
 
-async def test_a_folder_tells_its_rights(tmp_path: Path) -> None:
+async def test_a_folder_test_reports_its_permissions(tmp_path: Path) -> None:
     assert await seen("file", f"{{root: {tmp_path}}}") == f"{tmp_path} is readable and writable"
     assert (await refusal("file", f"{{root: {tmp_path}/none}}"))[0] == "not_found"
     (tmp_path / "file").touch()

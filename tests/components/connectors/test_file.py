@@ -40,7 +40,7 @@ async def test_a_document_is_written_whole_and_nothing_else_is_left(tmp_path: Pa
     assert (tmp_path / "late/UA1.json").read_bytes() == b'{"name":"UA1"}'
 
 
-async def test_a_repeat_takes_over_what_a_dead_one_had_begun(tmp_path: Path) -> None:
+async def test_a_retry_reuses_the_temporary_file_of_a_fenced_write(tmp_path: Path) -> None:
     with pytest.raises(StaleToken):
         await perform(tmp_path, WRITE, {"name": "UA1"}, fence=Fence(down=True))
     assert not (tmp_path / "late/UA1.json").exists()
@@ -182,7 +182,7 @@ async def test_a_large_file_is_stored_part_by_part(
         await perform(tmp_path, read, {}, keep=write)
 
 
-async def test_what_cannot_be_read_says_why(tmp_path: Path) -> None:
+async def test_a_missing_or_oversized_file_fails_with_its_reason(tmp_path: Path) -> None:
     read = "{type: file.read, connection: i, path: a, format: text}"
     with pytest.raises(StepError) as raised:
         await perform(tmp_path, read, {})

@@ -271,7 +271,9 @@ async def test_the_fence_leaves_the_file_where_it_is(tmp_path: Path, config: str
         ("{type: file.move, connection: i, path: a, to: a}", "is the same as the source path"),
     ],
 )
-async def test_what_makes_no_sense_is_a_data_error(tmp_path: Path, config: str, told: str) -> None:
+async def test_an_invalid_pattern_or_move_is_a_data_error(
+    tmp_path: Path, config: str, told: str
+) -> None:
     with pytest.raises(StepError, match=told) as raised:
         await perform(tmp_path, config)
     assert raised.value.error_class is ErrorClass.DATA

@@ -25,7 +25,7 @@ def test_a_line_of_one_server_or_another(line: str, entry: tuple[str, bool]) -> 
     assert parse_listing(["total 42\r\n", f"{line}\r\n", "\r\n"]) == [entry]
 
 
-def test_what_nobody_understands_is_no_empty_folder() -> None:
+def test_an_unrecognized_listing_is_an_error_and_not_an_empty_folder() -> None:
     odd = "QSYS  77824 02/23/26 15:09:55 *STMF a.csv"
     with pytest.raises(OSError, match="format is not recognized: 'QSYS"):
         parse_listing(["total 1\r\n", odd])

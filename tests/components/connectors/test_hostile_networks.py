@@ -108,7 +108,7 @@ async def test_no_name_climbs_on_a_server_that_runs_windows(name: str) -> None:
 
 
 @pytest.mark.parametrize(("more", "tls"), [("", "prefer"), (", ca: /ca.pem", "verify")])
-def test_who_names_an_authority_for_postgresql_has_the_server_checked(more: str, tls: str) -> None:
+def test_setting_a_ca_for_postgresql_turns_on_server_verification(more: str, tls: str) -> None:
     client = cast("Sql", a_client("sql", f'{{url: "postgresql://u@db:5432/d"{more}}}'))
     assert isinstance(client.dialect, Postgresql)
     assert client.dialect._server.tls == tls

@@ -133,7 +133,7 @@ async def test_a_token_that_is_refused_is_renewed_once_and_the_write_sent_again(
         assert len(site.asked) == 3
 
 
-async def test_a_token_that_a_target_repeats_is_not_told(tmp_path: Path) -> None:
+async def test_a_token_echoed_by_the_target_is_redacted(tmp_path: Path) -> None:
     async with a_site() as site, a_desk(site) as desk:
         site.said, site.takes_back = {"access_token": "opaque-1234567"}, True
         with pytest.raises(StepError, match=r"no to \[token\]"):
@@ -225,7 +225,7 @@ def test_settings_that_make_no_sense_are_refused(settings: dict[str, Any], told:
 
 
 @pytest.mark.parametrize("timestamp", ["", "x-signed-at"])
-async def test_what_is_signed_is_known_by_who_listens(timestamp: str) -> None:
+async def test_a_signed_request_passes_the_signature_check_of_a_listener(timestamp: str) -> None:
     auth = {"type": "hmac", "signature": "X-Signature", "prefix": "sha256=", "timestamp": timestamp}
     async with a_site() as site, a_desk(site, auth=auth, token_url=None) as desk:
         await performed(desk, POST.replace("/late", "/heard"), {"n": 1})

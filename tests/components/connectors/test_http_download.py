@@ -170,7 +170,7 @@ async def test_parts_of_two_versions_are_never_joined(shelf: Shelf, tmp_path: Pa
 
 
 @pytest.mark.parametrize("tag", ["", 'W/"v1"', f'"{"x" * 101}"'])
-async def test_without_a_name_for_its_version_it_begins_anew(
+async def test_a_download_without_a_usable_etag_restarts_from_the_beginning(
     shelf: Shelf, tmp_path: Path, tag: str
 ) -> None:
     shelf.breaks, shelf.tag = [100_000], tag
@@ -188,7 +188,7 @@ async def test_a_server_that_knows_no_ranges_gives_all_of_it_again(
     assert (await fetch(shelf, tmp_path))["sha256"] == SUM
 
 
-async def test_what_was_complete_before_the_worker_died_is_not_loaded_again(
+async def test_a_download_completed_before_its_worker_died_is_not_fetched_again(
     shelf: Shelf, tmp_path: Path
 ) -> None:
     class Moved(Fence):
@@ -307,7 +307,7 @@ async def test_a_fault_of_the_disk_is_not_one_of_the_connection(
         await fetch(shelf, tmp_path, GET.replace("in/a.bin", "../a.bin"))
 
 
-def test_its_second_connection_is_checked_like_the_first() -> None:
+def test_the_destination_connection_is_validated_like_the_source() -> None:
     known = {"desk": "http", "files": "file"}
     step = GET.replace("{", "{id: it, ")
     assert faults_of(step, connections=known) == []

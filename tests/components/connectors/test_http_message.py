@@ -95,7 +95,7 @@ def test_a_charset_that_no_text_can_have_spoils_no_answer_to_a_write() -> None:
     ("word", "key", "error_class"),
     [("s3cret-word\n", "e1/it/0", ErrorClass.PERMANENT), ("s3cret-word", "a\nb", ErrorClass.DATA)],
 )
-async def test_what_no_header_can_have_is_seen_before_a_write_may_have_left(
+async def test_a_line_break_in_a_header_fails_before_anything_is_sent(
     word: str, key: str, error_class: ErrorClass
 ) -> None:
     heard: asyncio.Queue[bytes] = asyncio.Queue()

@@ -43,7 +43,7 @@ def refused(more: str = "", value: Any = GIVEN, head: str = SEND) -> StepError:
     return caught.value
 
 
-def test_what_is_written_is_read_again() -> None:
+def test_a_composed_mail_parses_back_to_the_same_fields() -> None:
     files = "[{from: photo, name: a.jpg, media_type: image/jpeg}, {from: files}]"
     more = ", text: \"a ü\\nb\", html: '<b>ü</b>', cc: [c@example.com, d@example.com]"
     more += f", attachments: {files}"
@@ -74,7 +74,7 @@ def test_the_same_words_are_the_same_bytes() -> None:
     assert prepared(more) == prepared(more)
 
 
-def test_who_gets_a_blind_copy_is_in_the_envelope_alone() -> None:
+def test_bcc_recipients_appear_only_in_the_envelope() -> None:
     body = prepared(", bcc: 'x@example.com, anne@example.com', text: a")
     assert body["recipients"] == ["anne@example.com", "x@example.com"]
     assert b"x@example.com" not in body["content"]
@@ -84,7 +84,7 @@ def test_who_gets_a_blind_copy_is_in_the_envelope_alone() -> None:
     "who",
     ["", "ann", "ann@", "@example.com", "a@example.com\r\nBcc: b@example.com", 7, [], ["a", 1]],
 )
-def test_what_is_no_address_is_refused(who: Any) -> None:
+def test_an_invalid_address_is_a_data_error(who: Any) -> None:
     assert refused(value={"who": who}).error_class is ErrorClass.DATA
 
 
@@ -98,7 +98,7 @@ def test_what_is_no_address_is_refused(who: Any) -> None:
         (", cc: 'a@example.com', recipients_max: 1", "exceed the limit of 1"),
     ],
 )
-def test_what_no_mail_can_say_is_refused(more: str, what: str) -> None:
+def test_invalid_mail_fields_are_refused(more: str, what: str) -> None:
     assert what in refused(more).message
 
 
@@ -150,7 +150,7 @@ def test_a_text_that_is_looked_for_in_a_mailbox_is_no_command() -> None:
         (b"Date: Fri, 31 Dec 9999 23:59:59 -2359\r\n\r\n", {"date": None}),
     ],
 )
-def test_what_strangers_write_is_read_as_far_as_it_goes(
+def test_a_malformed_mail_is_parsed_as_far_as_possible(
     content: bytes, told: dict[str, Any]
 ) -> None:
     found = parse(content)

@@ -33,7 +33,7 @@ async def test_more_than_there_is_room_for_is_dropped_at_qos_0_alone(
     assert come(100, qos=0) == 5
 
 
-async def test_that_messages_are_dropped_is_said_once_and_not_for_each_that_leaves(
+async def test_dropped_messages_are_logged_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(_session, "_INBOX_BYTES_MAX", 10_000)

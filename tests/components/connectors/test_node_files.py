@@ -100,7 +100,9 @@ async def test_no_file_operation_gets_at_files_of_a_node_below_any_root(
 
 
 @pytest.mark.parametrize("name", OF_PEOPLE)
-async def test_what_lies_beside_them_is_for_processes(place: Path, name: str) -> None:
+async def test_files_next_to_those_of_the_node_can_be_read_and_written(
+    place: Path, name: str
+) -> None:
     config = f"{{type: file.read, connection: c, path: {name}}}"
     assert (await performed(place, config)).values == ("free",)
     await performed(place, f"{{type: file.write, connection: c, path: {name}}}", "new")

@@ -52,7 +52,7 @@ def test_an_address_names_bucket_and_prefix(url: str, address: Address) -> None:
 @pytest.mark.parametrize(
     "url", ["lake", "s3://", "s3://key:word@lake", "az://lake", "s3://lake/../x", "s3://lake/a//b"]
 )
-def test_what_is_no_address_is_refused(url: str) -> None:
+def test_an_invalid_store_url_is_refused(url: str) -> None:
     with pytest.raises(InvalidConfig, match="url: "):
         Address.parse(url)
 
@@ -216,7 +216,7 @@ async def test_a_folder_that_a_console_made_is_no_object_in_it(folder: str) -> N
         assert list(await ObjectFolder(client).files(folder)) == ["a.csv"]
 
 
-async def test_a_name_that_spoils_a_list_is_told() -> None:
+async def test_an_invalid_object_name_fails_the_listing_and_is_named() -> None:
     async with lists("in/a.csv", "in//b.csv") as client:
         with pytest.raises(StepError, match=r"an object has an invalid name: 'in//b\.csv'"):
             await performed(client, "{type: object.list, connection: lake}", {})
@@ -246,7 +246,7 @@ async def lists(*keys: str) -> AsyncIterator[Any]:
         await client.close()
 
 
-def test_what_came_too_slowly_for_a_store_may_be_sent_again() -> None:
+def test_a_request_timeout_from_the_store_is_transient() -> None:
     from obstore.exceptions import GenericError
 
     result = "<Error><Code>RequestTimeout</Code><Message>It was idle.</Message></Error>"

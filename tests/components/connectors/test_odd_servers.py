@@ -61,7 +61,7 @@ class Forgetful:
         """Said, and forgotten."""
 
 
-async def test_a_mailbox_that_keeps_no_mark_is_told_of_and_not_asked_without_end() -> None:
+async def test_a_mailbox_that_does_not_keep_flags_fails_instead_of_looping() -> None:
     cluster = Cluster()
     with pytest.raises(StepError, match="did not mark or move the emails"):
         await a_trigger("mail", connection="m").run(Context(cluster, Forgetful(gives=True)))
@@ -122,7 +122,7 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
     assert session.fits("late", b"x" * 80, {"ContentType": "application/json"})
 
 
-def test_what_a_server_says_in_another_charset_is_told() -> None:
+def test_an_ftp_error_in_another_charset_is_reported() -> None:
     result = b"550 Nicht gefunden: Z\xfcrich".decode(lenient_utf8.ENCODING)
     assert result.encode(lenient_utf8.ENCODING) == b"550 Nicht gefunden: Z\xfcrich"
     with pytest.raises(PermissionError, match=r"Z\\udcfcrich"), sorted_by_ftp():
@@ -158,7 +158,7 @@ async def test_half_a_file_is_none_over_ftp(size: str, *, is_whole: bool) -> Non
         await Cut(size).write("/a", Outgoing(content))
 
 
-async def test_who_leaves_a_mailbox_that_went_silent_holds_up_nobody() -> None:
+async def test_closing_a_silent_mailbox_wakes_its_blocked_thread() -> None:
     asked, ended = asyncio.Event(), asyncio.Queue[Exception]()
     loop = asyncio.get_running_loop()
 

@@ -146,7 +146,7 @@ async def test_a_locked_database_is_definite_and_nothing_was_written(
     assert rows(path) == [("UA1", "10:00", 42)]
 
 
-def test_whoever_waits_long_for_the_lock_asks_as_often_as_who_came_last(path: Path) -> None:
+def test_the_sqlite_write_lock_is_polled_at_a_constant_interval(path: Path) -> None:
     """Pauses that grow let newcomers in first, and somebody waits for ever."""
     other = sqlite3.connect(path, isolation_level=None)
     other.execute("BEGIN IMMEDIATE")

@@ -146,7 +146,9 @@ async def test_errors_are_certain_and_leave_nothing_behind(
     assert await accounts(server) == []
 
 
-async def test_what_gives_too_many_rows_is_taken_back(client: Sql, server: Server) -> None:
+async def test_a_call_that_returns_too_many_rows_is_rolled_back(
+    client: Sql, server: Server
+) -> None:
     await server.run(
         """CREATE FUNCTION flood() RETURNS SETOF bigint LANGUAGE sql AS $$
             INSERT INTO bookings (account) SELECT 'x' FROM generate_series(1, 4) RETURNING id

@@ -123,7 +123,7 @@ async def test_a_query_reads_only_and_gives_small_names(monkeypatch: pytest.Monk
     await client.close()
 
 
-async def test_a_new_row_is_asked_for_by_its_place(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_inserted_row_is_read_back_by_its_rowid(monkeypatch: pytest.MonkeyPatch) -> None:
     insert = "{type: sql.insert, connection: c, table: late, returning: [minutes]}"
     client, database = await a_database(monkeypatch, _with_place)
     assert (await performed(client, insert, {"flight": "A"})).values == ({"minutes": 7},)

@@ -232,7 +232,7 @@ async def test_a_transaction_of_a_frozen_worker_is_ended_by_the_server(
     assert limits[2] == "10s"
 
 
-async def test_a_rejected_password_is_permanent_and_nobody_there_is_definite(
+async def test_a_rejected_password_is_permanent_and_an_unreachable_server_is_definite(
     server: Server,
 ) -> None:
     wrong = a_client("sql", server.settings(), {"env:PGWORD": "another"})

@@ -89,7 +89,7 @@ async def test_more_rows_than_one_statement_takes_are_inserted_in_order(
     assert [int(article) for article, _, _ in rows(path)] == list(range(1_201))
 
 
-async def test_one_bad_row_leaves_nothing_of_the_list_behind(client: Sql, path: Path) -> None:
+async def test_a_bad_row_rolls_back_the_whole_list(client: Sql, path: Path) -> None:
     lines = [{"article": str(n), "quantity": 1} for n in range(700)]
     with pytest.raises(StepError, match="CHECK constraint") as raised:
         await performed(client, ONCE, [*lines, {"article": "A2", "quantity": -1}])
@@ -156,7 +156,7 @@ async def test_an_answer_lost_after_the_commit_is_unknown_and_the_repeat_changes
         (DELETE.replace("article", "colour"), {"colour": 1}, "colour: the table has no such"),
     ],
 )
-async def test_what_does_not_fit_is_a_data_error_and_changes_nothing(
+async def test_an_invalid_row_is_a_data_error_and_changes_nothing(
     client: Sql, path: Path, config: str, value: Any, told: str
 ) -> None:
     await performed(client, INSERT, ADA)

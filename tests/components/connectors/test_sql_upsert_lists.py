@@ -84,7 +84,7 @@ async def test_rows_are_changed_where_they_are_and_inserted_where_they_are_not(
     assert kept["flight"] == "UA2"
 
 
-async def test_of_rows_that_match_each_other_the_last_one_stays(client: Sql) -> None:
+async def test_the_last_of_several_rows_with_the_same_key_wins(client: Sql) -> None:
     rows = [{"flight": f"UA{n % 2}", "minutes": n} for n in range(8)]
     rows.append({"flight": "UA1", "ok": True})  # other columns: the minutes stay
 
@@ -131,7 +131,9 @@ async def test_values_arrive_as_when_a_row_goes_alone(client: Sql) -> None:
         ({"minutes": 1}, "flight: this match column has no value"),
     ],
 )
-async def test_one_bad_row_and_none_is_written(client: Sql, bad: dict[str, Any], told: str) -> None:
+async def test_a_bad_row_rolls_back_the_whole_upsert(
+    client: Sql, bad: dict[str, Any], told: str
+) -> None:
     with pytest.raises(StepError, match=told) as raised:
         await perform(client, ALL, {"flights": [{"flight": "UA1", "minutes": 1}, bad]})
 

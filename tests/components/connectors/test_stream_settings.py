@@ -41,7 +41,7 @@ def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, t
         ("stream: a, exactly_once: true, dedup_ttl: 0s", "dedup_ttl"),
     ],
 )
-def test_a_place_that_cannot_do_it_is_refused(fields: str, told: str) -> None:
+def test_invalid_stream_and_channel_settings_are_refused(fields: str, told: str) -> None:
     (fault,) = faults_of(f"{{id: a, type: redis.publish, connection: r, timeout: 5s, {fields}}}")
     assert told in fault
 
@@ -73,7 +73,7 @@ def test_a_place_that_cannot_do_it_is_refused(fields: str, told: str) -> None:
         ),
     ],
 )
-def test_what_a_message_cannot_carry_is_a_fault_of_the_document(config: str, told: str) -> None:
+def test_invalid_message_fields_are_a_data_error(config: str, told: str) -> None:
     step = a_step(f"{{connection: c, {config}}}").component
     document = a_document({"empty": "", "spaced": "a b", "broken": "a\r\nB: c", "lines": [1]})
     with pytest.raises(StepError, match=told) as raised:

@@ -36,7 +36,7 @@ def test_a_broken_contract_over_the_list_shows_its_beginning() -> None:
         handed_on("{type: assert, together: '$sum($) = 11'}", 1, 2, 3, 4)
 
 
-def test_it_needs_a_contract() -> None:
+def test_assert_needs_that_or_together() -> None:
     assert any(
         "assert needs at least one of that and together" in result
         for result in faults_of("{id: a, type: assert}")

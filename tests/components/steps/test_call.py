@@ -83,7 +83,7 @@ REFUSED: tuple[tuple[str, dict[str, str], str], ...] = (
 
 
 @pytest.mark.parametrize(("text", "processes", "told"), REFUSED)
-def test_what_cannot_be_called_is_told_at_the_call(
+def test_an_invalid_call_is_reported_at_the_calling_step(
     text: str, processes: dict[str, str], told: str
 ) -> None:
     found = faults_of(text, processes)

@@ -44,14 +44,14 @@ def test_a_document_goes_into_its_list_with_its_properties_and_ends_here() -> No
     assert lists.added == [CollectedDocument(kept, "step", "7", 3, False, 5_000)]
 
 
-def test_who_brings_the_last_one_hears_which_execution_goes_on() -> None:
+def test_adding_the_last_document_names_the_execution_that_continues() -> None:
     lists = Lists("e9")
     reply = perform(lists, a_document({"order": "a", "parts": 2, "last": True}))
     assert (reply.ends, reply.detail) == (True, "add to a: complete, continued by e9")
     assert lists.added[0].is_last
 
 
-def test_what_comes_with_its_list_goes_on_without_a_word_to_the_cluster() -> None:
+def test_a_collected_list_passes_through_without_a_cluster_call() -> None:
     lists = Lists()
     reply = perform(lists, a_document({"order": "a"}, collected="step"))
     assert (reply.ends, reply.values, lists.added) == (False, ({"order": "a"},), [])
@@ -60,7 +60,7 @@ def test_what_comes_with_its_list_goes_on_without_a_word_to_the_cluster() -> Non
 
 
 @pytest.mark.parametrize("parts", [0, "2", True, None, 1.5])
-def test_how_many_belong_together_is_a_number(parts: Any) -> None:
+def test_max_must_be_a_positive_integer(parts: Any) -> None:
     with pytest.raises(StepError, match="max: must return a positive integer"):
         perform(Lists(), a_document({"order": "a", "parts": parts, "last": True}))
 

@@ -28,7 +28,7 @@ def refused(config: str, value: Any, told: str, class_: ErrorClass = ErrorClass.
 
 
 @pytest.mark.parametrize("form", ["base64", "base64url", "hex"])
-def test_what_was_encoded_is_decoded_to_the_same_bytes(form: str) -> None:
+def test_encoding_and_decoding_round_trip(form: str) -> None:
     for length in range(5):
         written = made(f"encode, as: {form}", ANY_BYTES[251 - length :])
         assert isinstance(written, str)
@@ -71,7 +71,7 @@ def test_escapes_of_html_and_xml() -> None:
         ("xml", "&#xD800;"),
     ],
 )
-def test_what_is_written_otherwise_is_refused(form: str, wrong: str) -> None:
+def test_malformed_encoded_input_is_refused(form: str, wrong: str) -> None:
     refused(f"decode, as: {form}", wrong, "as: not|not valid utf-8")
 
 
@@ -174,7 +174,7 @@ def test_hashes_are_written_as_asked() -> None:
     assert len(made("hash, as: sha512", "ü")) == 128
 
 
-def test_what_was_put_in_is_not_replaced_again_and_longer_words_go_first() -> None:
+def test_replace_works_in_a_single_pass_and_prefers_longer_matches() -> None:
     assert made("replace, texts: {a: b, b: a, ab: x}", "a b ab") == "b a x"
 
 
@@ -201,7 +201,7 @@ def test_parts_of_a_document_are_found_by_name() -> None:
     refused("replace, texts: {a: b}", b"a", "from: must be a string, but is bytes")
 
 
-def test_a_slip_in_the_name_is_told() -> None:
+def test_a_misspelled_step_type_is_refused() -> None:
     with pytest.raises(AssertionError, match=r"unknown step type data\.hsah"):
         a_step("{type: data.hsah}")
 

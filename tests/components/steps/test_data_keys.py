@@ -68,7 +68,7 @@ async def test_a_signature_is_what_partners_compute_by_hmac() -> None:
 
 @pytest.mark.parametrize("written", ["hex", "base64", "base64url"])
 @pytest.mark.parametrize("algorithm", ["hmac-sha256", "ed25519"])
-async def test_what_was_signed_is_verified_and_nothing_else(algorithm: str, written: str) -> None:
+async def test_verify_accepts_only_the_matching_signature(algorithm: str, written: str) -> None:
     key = SECRET if algorithm == "hmac-sha256" else pem(PAIR)
     how = f"as: {algorithm}, written: {written}, from"
     sign, verify = SIGN.replace("from", how), VERIFY.replace("from", how)

@@ -42,7 +42,7 @@ def test_all_matches_are_seen_together_when_told_so() -> None:
     ]
 
 
-def test_one_match_means_one() -> None:
+def test_rows_one_fails_on_several_matches() -> None:
     with pytest.raises(StepError, match="rows: document 0: expected one match for 'EUR', found 2"):
         outputs(f"{{{BY_CURRENCY}, rows: one}}", {"currency": "EUR"}, tables=RATES)
 

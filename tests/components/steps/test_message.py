@@ -30,6 +30,6 @@ def test_the_media_type_can_be_told() -> None:
     assert made("{type: message, value: <p/>, media_type: text/html}", {}).media_type == "text/html"
 
 
-def test_what_yields_nothing_is_an_error_of_the_document() -> None:
+def test_a_template_without_a_value_is_a_step_error() -> None:
     with pytest.raises(StepError, match="returned no value"):
         made('{type: message, value: "Dear ${name}"}', {})

@@ -9,7 +9,7 @@ PATHS = "paths: {a: [{id: x, type: stop}], b: [{id: y, type: stop}]}"
 
 
 @pytest.mark.parametrize(("wait_for", "wanted"), [("all", 2), ("any", 1), ("1", 1), ("2", 2)])
-def test_it_waits_for_all_any_or_a_number(wait_for: str, wanted: int) -> None:
+def test_parallel_waits_for_all_any_or_a_number_of_paths(wait_for: str, wanted: int) -> None:
     component = a_step(f"{{type: parallel, {PATHS}, wait_for: {wait_for}}}").component
     assert (component.wanted, component.at_once) == (wanted, 2)
 

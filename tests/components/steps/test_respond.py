@@ -59,8 +59,6 @@ def test_status_without_a_body_sends_none() -> None:
         ("{type: respond}", "x" * 70_000, "the limit is 65536"),
     ],
 )
-def test_what_could_not_be_sent_safely_is_an_error_of_the_document(
-    config: str, value: object, what: str
-) -> None:
+def test_an_invalid_status_or_header_is_a_step_error(config: str, value: object, what: str) -> None:
     with pytest.raises(StepError, match=what):
         said(config, value)

@@ -72,7 +72,7 @@ def test_a_document_without_the_value_is_an_error_and_goes_nowhere() -> None:
         ("[1]", "must be a map, got a list"),
     ],
 )
-def test_what_is_wrong_with_the_paths_is_told_at_their_place(paths: str, told: str) -> None:
+def test_invalid_paths_are_reported_with_their_location(paths: str, told: str) -> None:
     found = faults_of(f"{{id: it, type: route, by: kind, paths: {paths}}}")
     assert any(told in fault for fault in found), found
     assert all(fault.startswith("p.yaml:3:") for fault in found)

@@ -107,7 +107,7 @@ def test_bad_code_is_told_with_its_line_in_the_file(code: str, line: int, told: 
         ("x = []\nx.append(x)\nreturn x", None, "Circular"),
     ],
 )
-def test_what_fails_is_an_error_of_the_document_with_its_line(
+def test_a_failing_script_is_a_data_error_with_its_line(
     code: str, line: int | None, told: str
 ) -> None:
     with pytest.raises(StepError, match=told) as raised:

@@ -16,7 +16,7 @@ def test_equal_documents_keep_their_order_in_both_directions() -> None:
     assert [item["n"] for item in values(down, *given)] == [0, 2, 1, 3]
 
 
-def test_what_has_no_value_stands_last_in_both_directions() -> None:
+def test_missing_values_sort_last_in_both_directions() -> None:
     given = [{"k": None}, {"k": 1}, {}, {"k": 2}]
     assert values("{type: sort, by: k}", *given) == [{"k": 1}, {"k": 2}, {"k": None}, {}]
     down = "{type: sort, by: {by: k, order: descending}}"

@@ -70,20 +70,20 @@ def test_more_parts_than_max_are_refused_before_any_is_handed_on() -> None:
         ("lines", b"\xff", "invalid utf-8"),
     ],
 )
-def test_what_is_no_record_is_a_data_error(format_: str, content: Any, told: str) -> None:
+def test_malformed_content_is_a_data_error(format_: str, content: Any, told: str) -> None:
     with pytest.raises(StepError, match=told) as raised:
         parts(f"{{type: split, format: {format_}}}", content)
     assert raised.value.error_class is ErrorClass.DATA
 
 
 @pytest.mark.parametrize("fields", ["", ", path: a, format: csv"])
-def test_it_needs_one_way_to_split(fields: str) -> None:
+def test_split_needs_exactly_one_of_path_and_format(fields: str) -> None:
     result = faults_of(f"{{id: it, type: split{fields}}}")
     assert any("split needs exactly one of path and format" in fault for fault in result)
 
 
 @pytest.mark.parametrize("declared", ["iso-8859-1", "utf-16", "utf-8"])
-def test_what_a_text_declares_about_its_bytes_is_out_of_date(declared: str) -> None:
+def test_the_declared_encoding_of_an_xml_string_is_ignored(declared: str) -> None:
     content = f'<?xml version="1.0" encoding="{declared}"?><a>K\u00f6ln</a>'
     config = "{type: split, format: xml, layout: {record: a}}"
     assert parts(config, content) == [{"_": "K\u00f6ln"}]

@@ -131,7 +131,7 @@ def test_values_come_back_without_a_loss(expression: str, expected: Any) -> None
     "expression",
     ["INTERVAL 1 MONTH", "[TIMESTAMP_NS '2026-01-02 03:04:05.123456789']", "'nan'::DOUBLE"],
 )
-def test_what_would_be_lost_is_refused(expression: str) -> None:
+def test_a_value_that_cannot_be_represented_exactly_is_refused(expression: str) -> None:
     refused(f"SELECT {expression} AS it", "it has type|it contains nan", ErrorClass.DATA)
 
 
@@ -276,5 +276,5 @@ def test_a_statement_that_never_ends_is_stopped_beside() -> None:
         "SELECT repeat('x', 1000000) AS it FROM range(100000)",
     ],
 )
-def test_what_needs_too_much_memory_is_stopped_beside(statement: str) -> None:
+def test_a_statement_that_needs_too_much_memory_is_stopped_beside(statement: str) -> None:
     refused(statement, "out of memory|exceeded its memory|the result is larger", ErrorClass.LIMIT)

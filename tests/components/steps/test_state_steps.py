@@ -155,7 +155,7 @@ def test_long_lists_are_compared_beside_the_loop(
     assert set(sets.threads) == {on_loop}
 
 
-def test_a_duplicate_ends_or_tells_whose_it_is() -> None:
+def test_dedup_drops_a_duplicate_or_names_its_first_execution() -> None:
     drop, tell = "{type: dedup, key: id}", "{type: dedup, key: id, duplicate: tell}"
     found = perform(drop, Keys("duplicate", "e1"), {"id": "x"})
     assert found.ends

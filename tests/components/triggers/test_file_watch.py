@@ -85,7 +85,7 @@ async def test_each_record_is_one_execution_with_its_key_and_place(tmp_path: Pat
 
 
 @pytest.mark.parametrize("per", ["document", "event"])
-async def test_a_file_says_since_when_it_lies_there_whatever_its_date(
+async def test_the_arrival_time_of_a_file_is_its_ctime_and_not_its_mtime(
     tmp_path: Path, per: str
 ) -> None:
     file = tmp_path / "flights-1.csv"
@@ -133,7 +133,7 @@ async def test_a_trigger_that_dies_at_any_call_doubles_and_loses_nothing(tmp_pat
         pytest.fail("the life has more calls than were tried")
 
 
-async def test_a_successor_goes_on_where_the_group_stands(tmp_path: Path) -> None:
+async def test_a_successor_resumes_at_the_recorded_position_of_the_group(tmp_path: Path) -> None:
     (tmp_path / "flights-1.csv").write_text(CSV)
     cluster = Cluster()
     await live(tmp_path, cluster, dies_at=4)
@@ -220,7 +220,7 @@ class NarrowDoor:
         return Stamp(documents[0].value["a"])
 
 
-async def test_a_record_that_the_door_refuses_is_kept_apart(tmp_path: Path) -> None:
+async def test_a_record_refused_at_admission_is_set_aside(tmp_path: Path) -> None:
     (tmp_path / "flights-1.csv").write_text("a\nx\nNA\ny\n")
     cluster = Cluster(finished=True)
     await live(tmp_path, cluster, stamper=NarrowDoor())

@@ -58,7 +58,7 @@ async def test_a_failed_file_with_such_a_record_is_rerun_when_it_comes_again(
 
 
 @pytest.mark.parametrize("per", ["document", "event"])
-async def test_a_group_that_a_late_word_made_anew_hides_no_file(tmp_path: Path, per: str) -> None:
+async def test_a_group_recreated_by_a_stale_write_hides_no_file(tmp_path: Path, per: str) -> None:
     """The copy comes when the group is settled; then there is another file of the same content."""
     cluster = Cluster(finished=True)
     (tmp_path / "flights-1.csv").write_text("a\nx\ny\n")

@@ -37,7 +37,7 @@ async def test_a_note_that_lost_its_words_holds_up_nothing(tmp_path: Path, note:
     assert notes(tmp_path) == []
 
 
-async def test_what_was_moved_under_such_a_note_hides_no_later_file(tmp_path: Path) -> None:
+async def test_a_leftover_note_of_a_moved_file_hides_no_later_file(tmp_path: Path) -> None:
     digest = hashlib.sha256(CSV.encode()).hexdigest()
     cluster = Cluster(finished=True)
     group = f"dev/late/{digest}"

@@ -64,7 +64,7 @@ def test_defaults_are_a_token_and_a_waiting_caller() -> None:
         ("path: /a, auth: basic, connection: key, user: a, prefix: x", "no effect with"),
     ],
 )
-def test_what_could_not_be_kept_is_refused(trigger: str, what: str) -> None:
+def test_invalid_listener_settings_are_refused(trigger: str, what: str) -> None:
     assert what in "\n".join(format_findings(parse(a_process(trigger)).findings))
 
 

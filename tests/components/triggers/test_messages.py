@@ -102,7 +102,7 @@ async def test_a_message_says_which_trace_it_is_part_of() -> None:
 
 
 @pytest.mark.parametrize("dies_at", range(6))
-async def test_what_is_delivered_again_is_the_same_execution(dies_at: int) -> None:
+async def test_a_redelivered_message_starts_no_second_execution(dies_at: int) -> None:
     cluster = Cluster()
     messages = [a_message(b"1", "a"), a_message(b"2", "b"), a_message(b"no json", "c")]
     try:
@@ -125,13 +125,13 @@ async def test_a_packed_bomb_is_a_dead_letter_before_it_fills_the_memory(
     assert "memory" in cluster.bad[0][1]
 
 
-async def test_one_id_for_two_messages_does_not_lose_the_second() -> None:
+async def test_two_messages_with_the_same_id_are_both_accepted() -> None:
     cluster = Cluster()
     await take(cluster, a_message(b"1"), a_message(b"2"))
     assert cluster.values() == [1, 2]
 
 
-async def test_only_the_place_of_a_message_names_it_for_as_long_as_it_is_there() -> None:
+async def test_only_a_broker_offset_identifies_a_message_as_an_event() -> None:
     placed, called = Cluster(), Cluster()
     await take(placed, a_message(), a_message(id_="orders/8", has_place=False))
     await take(called, a_message(), dedup="id")
@@ -215,7 +215,7 @@ async def test_the_records_of_a_message_are_its_documents() -> None:
         (b"a,b\n1,2\n", {"format": "csv", "charset": "utf-16"}, "invalid utf-16"),
     ],
 )
-async def test_what_is_no_input_is_kept_whole_and_the_rest_goes_on(
+async def test_an_unparsable_message_is_set_aside_whole(
     content: bytes, fields: dict[str, Any], reason: str
 ) -> None:
     cluster = Recording()
@@ -236,14 +236,14 @@ async def test_later_dead_letters_are_new_ones_for_the_cluster() -> None:
     assert sorted(set(seen)) == seen
 
 
-async def test_of_a_batch_only_what_the_cluster_refuses_is_kept_apart() -> None:
+async def test_only_the_refused_message_of_a_batch_is_set_aside() -> None:
     cluster = Recording(refuses=3)
     await take(cluster, *(a_message(b"%d" % n, str(n)) for n in range(5)))
     assert cluster.values() == [0, 1, 2, 4]
     assert [(kept.place, kept.content) for kept in cluster.kept] == [("broker 3", b"3")]
 
 
-async def test_a_refusal_that_says_nothing_about_the_message_ends_the_round() -> None:
+async def test_a_refusal_unrelated_to_the_message_is_raised_and_sets_nothing_aside() -> None:
     cluster = Recording(refuses=0, code="not_found")
     with pytest.raises(SubmissionRefused):
         await take(cluster, a_message(b"0"))

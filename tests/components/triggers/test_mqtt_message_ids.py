@@ -57,7 +57,7 @@ def test_a_number_that_comes_again_at_once_names_another_message() -> None:
     assert receiver.names(receiver.connects(), Sent(1, dup=True)) == [None]
 
 
-def test_what_is_sent_once_takes_no_number() -> None:
+def test_qos_0_messages_do_not_split_a_batch() -> None:
     """Else each would be committed alone, and more would come than leaves."""
     eras = EraTracker(before=5)
     assert eras.covers([Sent(0, qos=0)] * 100) == 100

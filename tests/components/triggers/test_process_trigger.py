@@ -43,7 +43,9 @@ async def live(cluster: Cluster, **options: Any) -> None:
         ("process: a, on: [failed, cancelled]", ("FAILED", "CANCELLED")),
     ],
 )
-def test_it_says_whose_ends_it_wants(trigger: str, states: tuple[str, ...]) -> None:
+def test_the_trigger_subscribes_to_the_configured_end_states(
+    trigger: str, states: tuple[str, ...]
+) -> None:
     assert assert_valid(a_process(trigger)).trigger.hearing == EndSubscription("a", states)
 
 
@@ -56,12 +58,12 @@ def test_it_says_whose_ends_it_wants(trigger: str, states: tuple[str, ...]) -> N
         ("process: a, every: 0s", "must be greater than 0"),
     ],
 )
-def test_what_makes_no_sense_is_refused(trigger: str, what: str) -> None:
+def test_invalid_trigger_settings_are_refused(trigger: str, what: str) -> None:
     assert what in "\n".join(format_findings(a_process(trigger).findings))
 
 
 @pytest.mark.parametrize("dies_at", range(5))
-async def test_an_end_becomes_one_execution_wherever_a_life_ends(dies_at: int) -> None:
+async def test_an_end_becomes_one_execution_wherever_the_trigger_crashes(dies_at: int) -> None:
     cluster = Cluster(queues={"ends/tell": {5: QueuedItem(5, END, "", 2_000)}})
     await live(cluster, dies_at=dies_at)
     await live(cluster)

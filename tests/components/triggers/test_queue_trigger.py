@@ -72,7 +72,7 @@ async def test_executions_of_one_key_run_in_turn_unless_the_process_has_a_key_of
 
 
 @pytest.mark.parametrize("dies_at", range(8))
-async def test_a_life_that_ends_anywhere_neither_loses_nor_repeats_an_item(dies_at: int) -> None:
+async def test_a_crash_at_any_point_neither_loses_nor_repeats_an_item(dies_at: int) -> None:
     cluster = filled(1, 2, 3)
     await live(cluster, dies_at=dies_at)
     await live(cluster)
@@ -89,7 +89,7 @@ class Choosy(OpenDoor):
         return super().stamp(documents, now_ms=now_ms)
 
 
-async def test_what_is_no_input_is_set_aside_and_holds_up_nothing() -> None:
+async def test_an_item_that_fails_admission_moves_to_the_failed_queue() -> None:
     cluster = filled(1, "no key", 2)
     await live(cluster, stamper=Choosy())
     assert cluster.values() == [1, 2]
@@ -105,7 +105,7 @@ class Strict(Cluster):
         super().take(submissions, group)
 
 
-async def test_one_that_is_refused_does_not_take_others_along() -> None:
+async def test_a_refused_item_does_not_fail_the_rest_of_its_batch() -> None:
     cluster = Strict(queues=filled(1, "large", 2).queues)
     await live(cluster)
     assert cluster.values() == [1, 2]
@@ -119,7 +119,7 @@ class Skipping(Cluster):
         del submissions, group
 
 
-async def test_what_is_skipped_stays_in_the_queue_and_is_not_asked_for_without_a_pause() -> None:
+async def test_a_skipped_item_stays_in_the_queue_and_is_retried_after_a_pause() -> None:
     cluster = Skipping(queues=filled(1).queues)
     context = await live(cluster)
     assert len(cluster.queues["parcels"]) == 1

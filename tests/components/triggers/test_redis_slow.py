@@ -50,7 +50,7 @@ class SlowServer:
         return [[b"late", taken]] if taken else []
 
 
-async def test_it_asks_for_fewer_when_they_do_not_come_in_time() -> None:
+async def test_the_batch_size_shrinks_after_a_timeout() -> None:
     """Else each life of the trigger would ask for the same ones, and get none of them."""
     server, cluster = SlowServer(30), Cluster()
     trigger = a_trigger("redis", connection="r", stream="late")

@@ -108,7 +108,7 @@ async def test_the_execution_gets_the_input_and_knows_its_time() -> None:
 
 
 @pytest.mark.parametrize("dies_at", range(12))
-async def test_a_life_that_ends_anywhere_neither_loses_nor_repeats_a_time(dies_at: int) -> None:
+async def test_a_crash_at_any_point_neither_loses_nor_repeats_a_firing(dies_at: int) -> None:
     world = World(Cluster())
     trigger = a_trigger(every="1h", missed="all")
     await world.live(trigger)
@@ -126,9 +126,7 @@ async def test_a_life_that_ends_anywhere_neither_loses_nor_repeats_a_time(dies_a
         ("all", [f"2026-03-28T0{hour}:00:00Z" for hour in range(1, 6)]),
     ],
 )
-async def test_what_passed_while_nothing_could_fire_goes_by_the_policy(
-    missed: str, fired: list[str]
-) -> None:
+async def test_missed_firings_follow_the_missed_policy(missed: str, fired: list[str]) -> None:
     world = World(Cluster())
     trigger = a_trigger(every="1h", missed=missed)
     await world.live(trigger)
@@ -205,7 +203,7 @@ async def test_the_last_time_that_was_missed_is_none_of_a_day_off() -> None:
     assert (world.fired, context.missed) == (["2026-03-29T02:00:00Z"], 1)
 
 
-async def test_it_says_when_it_fires_next_so_that_it_can_be_missed() -> None:
+async def test_the_next_firing_time_is_recorded_and_skips_calendar_days_off() -> None:
     """Days off are passed over; whoever comes back without firing says it anew."""
     off = ("2026-03-28", "2026-03-29")
     days = Table("holidays", ("day",), {day: {"day": day} for day in off})
@@ -289,7 +287,7 @@ def test_days_on_which_clocks_change(cron: str, day: str, expected: list[str]) -
     assert result == expected
 
 
-def test_begun_in_the_hour_that_a_clock_shows_twice_no_time_comes_again() -> None:
+def test_starting_in_the_repeated_daylight_saving_hour_repeats_no_firing() -> None:
     """A successor that begins between 02:00 and 03:00 of winter time, behind 02:30 of summer."""
     times = Cron("30 2 * * *", ZoneInfo(BERLIN))
     assert next(times.after(at("2026-10-25T00:29:00"))) == at("2026-10-25T00:30:00")
@@ -356,7 +354,7 @@ def test_a_bad_schedule_says_what_is_wrong(fields: dict[str, str], what: str) ->
 
 
 @pytest.mark.parametrize("dies_at", range(8))
-async def test_it_fires_once_by_hand_and_its_calendar_stays_as_it_was(dies_at: int) -> None:
+async def test_a_manual_firing_runs_once_and_leaves_the_schedule_unchanged(dies_at: int) -> None:
     world = World(Cluster())
     trigger = a_trigger(every="1h")
     await world.live(trigger)

@@ -10,7 +10,7 @@ def _entries(lead: Lead, from_ms: int, until_ms: int) -> None:
         lead.entry(at_ms, is_claim=False)
 
 
-def test_a_leader_that_hears_the_others_gains_nothing() -> None:
+def test_the_bound_on_clock_lead_does_not_grow_while_the_leader_hears_its_peers() -> None:
     lead = Lead(DRIFT)
     _entries(lead, 0, 3_000)
     before_ms = lead.most_ms
@@ -30,7 +30,7 @@ def test_time_without_a_leader_counts_with_the_drift_of_one_clock() -> None:
     assert 1_000 <= lead.most_ms - before_ms < 1_010
 
 
-def test_what_was_gained_is_taken_back_once_clocks_are_heard_again() -> None:
+def test_the_bound_on_clock_lead_shrinks_again_when_peers_are_heard() -> None:
     lead = Lead(DRIFT)
     _entries(lead, 0, 10_000)
     before_ms = lead.most_ms

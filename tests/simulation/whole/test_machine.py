@@ -8,7 +8,7 @@ from tests.simulation.clock import EventQueue, MemberClock
 from tests.simulation.whole.machine import Control, Machine
 
 
-def test_a_life_hears_nothing_of_the_workers_of_the_one_before() -> None:
+def test_a_restarted_node_gets_no_death_reports_for_its_former_workers() -> None:
     # Names begin anew with each life: it would take its own first worker for dead.
     queue, result = EventQueue(), list[object]()
     loop: Any = SimpleNamespace(kill=lambda: None, post=lambda _, died: result.append(died))

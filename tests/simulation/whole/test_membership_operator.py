@@ -42,7 +42,7 @@ def test_a_new_document_is_on_a_majority_of_those_who_vote_for_long(
     assert changes.needed(is_new=False) == half
 
 
-def test_one_that_may_have_been_put_before_a_change_outlives_each_loss() -> None:
+def test_a_document_stored_just_after_a_membership_change_needs_half_of_the_voters() -> None:
     changes, queue = _changes(4)
 
     queue.run_next(1.0)

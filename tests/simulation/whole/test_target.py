@@ -32,7 +32,7 @@ def _heard(mood: Behaviour, seed: int, *, asks: bool = False) -> Heard:
     return heard
 
 
-def test_what_a_proxy_called_lost_arrives_in_time_and_is_answered_again() -> None:
+def test_a_request_reported_as_lost_arrives_before_its_deadline_and_is_answered() -> None:
     for seed in SEEDS:
         heard = _heard(Behaviour(twice=1.0), seed)
 

@@ -51,7 +51,7 @@ def _emptied(world: WholeWorld) -> tuple[int, int]:
 
 
 @pytest.mark.slow
-def test_whole_nodes_keep_the_contract_while_somebody_empties_them(seeds: random.Random) -> None:
+def test_whole_nodes_keep_the_contract_while_they_are_drained(seeds: random.Random) -> None:
     drains = moved = 0
     for turn in range(RUNS_MAX):
         toward = "options" if turn else "drains"
@@ -113,7 +113,7 @@ def test_a_node_that_is_alive_and_gets_nowhere_keeps_no_work(seeds: random.Rando
 
 
 @pytest.mark.slow
-def test_late_words_are_said_and_refused(seeds: random.Random) -> None:
+def test_stale_writes_occur_and_are_refused(seeds: random.Random) -> None:
     setup = WholeSetup(guard_off="checkpoint_token", is_control=True)
     for _ in range(limits.runs_max(setup.guard_off)):
         report, late = run(seeds.getrandbits(40), setup, look=lambda w: w.promises.stale_commands)

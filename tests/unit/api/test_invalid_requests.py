@@ -42,7 +42,7 @@ async def test_50000_brackets_are_refused_like_any_bad_json(http: httpx2.AsyncCl
     assert (answer.status_code, answer.json()["code"]) == (400, "invalid_json")
 
 
-async def test_what_could_be_read_but_never_written_is_refused(http: httpx2.AsyncClient) -> None:
+async def test_json_nested_too_deeply_is_refused(http: httpx2.AsyncClient) -> None:
     nested = b'{"process": "echo", "input": ' + b"[" * 300 + b"]" * 300 + b"}"
     answer = await http.post(EXECUTIONS, content=nested)
 

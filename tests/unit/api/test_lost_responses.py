@@ -86,7 +86,7 @@ async def test_a_refusal_behind_a_lost_answer_to_a_change_is_not_called_definite
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
 
 
-async def test_what_is_gone_behind_a_lost_answer_may_be_gone_by_it(
+async def test_not_found_after_a_lost_response_is_an_unknown_outcome(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.troubles.extend([OutcomeUnknown("the link broke"), NotFound("there is no node n3")])
@@ -97,7 +97,7 @@ async def test_what_is_gone_behind_a_lost_answer_may_be_gone_by_it(
 
 
 @pytest.mark.parametrize("path", [EXECUTIONS, f"{EXECUTIONS}/e1/retry"])
-async def test_who_is_cut_off_by_a_stopping_gateway_is_told_the_key_that_it_made(
+async def test_a_request_cut_off_by_shutdown_returns_its_generated_idempotency_key(
     http: httpx2.AsyncClient, node_client: FakeGatewayService, path: str
 ) -> None:
     node_client.stuck = True
@@ -131,7 +131,7 @@ async def test_a_repository_that_a_worker_reads_for_a_while_can_be_applied(
     assert answer.status_code == 200, answer.text
 
 
-async def test_that_no_node_led_all_the_time_is_heard_and_not_taken_for_silence(
+async def test_a_wait_for_a_leader_ends_as_no_leader_and_not_as_a_timeout(
     http: httpx2.AsyncClient,
     node_client: FakeGatewayService,
     limits: Limits,

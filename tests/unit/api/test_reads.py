@@ -19,7 +19,7 @@ from tests.fakes.metric_values import figure
 EXECUTIONS = "/api/v1/executions"
 
 
-async def test_list_passes_filters_on_in_the_form_of_the_door(
+async def test_list_normalizes_its_filters_for_the_node(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["executions"] = {"items": [], "next": None}
@@ -118,7 +118,7 @@ async def test_result_of_an_unknown_execution_is_404(http: httpx2.AsyncClient) -
     assert answer.status_code == 404
 
 
-async def test_life_needs_nobody_else(
+async def test_liveness_needs_no_token_and_no_node(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     answer = await http.get("/livez", headers={"authorization": ""})
@@ -177,7 +177,7 @@ async def test_metrics_join_the_node_process_and_the_gateway(
 
 
 @pytest.mark.usefixtures("own_app")
-async def test_who_accepts_openmetrics_gets_it_with_one_end(
+async def test_an_openmetrics_response_has_a_single_eof_marker(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["metrics"] = {

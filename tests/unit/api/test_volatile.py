@@ -45,7 +45,7 @@ async def submit(http: httpx2.AsyncClient) -> httpx2.Response:
     return await http.post(f"{EXECUTIONS}?wait=5s", json={"process": "echo", "input": 1})
 
 
-async def test_the_result_says_that_it_was_volatile_and_names_no_place_to_look(
+async def test_a_volatile_result_states_its_durability_and_has_no_location_header(
     http: httpx2.AsyncClient,
 ) -> None:
     answer = await submit(http)

@@ -195,7 +195,7 @@ def test_nothing_accepted_after_a_fault_is_a_broken_promise() -> None:
         ),
     ],
 )
-def test_what_a_run_lacks_makes_it_prove_nothing(history: History, told: str) -> None:
+def test_a_run_with_a_coverage_gap_proves_nothing(history: History, told: str) -> None:
     found = checker.check_history(history)
 
     assert any(told in text for text in gaps(found)), found

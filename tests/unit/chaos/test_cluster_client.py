@@ -84,7 +84,7 @@ async def test_a_submission_carries_its_key_and_its_input() -> None:
 
 
 @pytest.mark.parametrize("content", [b"<html>", b"[]", b"null", b"\xff", b'{"nodes": 5}'])
-async def test_strange_answers_tell_no_nodes(content: bytes) -> None:
+async def test_a_malformed_response_yields_no_nodes(content: bytes) -> None:
     assert await site(answering(200, content)).nodes() == {}
 
 
@@ -105,5 +105,7 @@ async def test_an_answer_that_cannot_be_unpacked_is_none() -> None:
         (200, b"<html>", False),
     ],
 )
-async def test_who_is_drained_is_in_order(status: int, content: bytes, is_ready: bool) -> None:
+async def test_a_ready_or_draining_node_counts_as_ready(
+    status: int, content: bytes, is_ready: bool
+) -> None:
     assert await site(answering(status, content)).is_ready("https://a") is is_ready

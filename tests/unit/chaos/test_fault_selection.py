@@ -74,7 +74,7 @@ def test_one_voter_at_a_time_is_harmed() -> None:
         assert {len(one.nodes) for one in made} == {1}
 
 
-def test_a_cluster_that_can_lose_nobody_is_spared_but_for_its_worker_nodes() -> None:
+def test_only_worker_nodes_are_targeted_when_no_voter_can_be_lost() -> None:
     there = members(workers=1, may_lose=0)
 
     assert {one.nodes for one in strikes(here(there), there, Kind.KILL)} == {("w1",)}

@@ -21,7 +21,7 @@ def whole() -> str:
     return "".join(to_line(record) for record in story.close().records)
 
 
-def test_what_was_written_is_read(tmp_path: Path) -> None:
+def test_a_written_history_is_read_back(tmp_path: Path) -> None:
     history = read_history(written(tmp_path, whole()))
 
     assert history.closed is not None

@@ -141,7 +141,7 @@ async def test_a_node_without_a_worker_confirms_no_kill_of_one(
         await KillWorker(local, "n1").begin()
 
 
-async def test_whatever_was_stopped_goes_on(
+async def test_revive_resumes_a_stopped_process(
     local: LocalCluster, mark: ProcessIdentity, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def ready(*_: object, **__: object) -> None:
@@ -221,7 +221,7 @@ async def test_a_node_that_cannot_be_started_keeps_no_other_one_stopped(
 
 
 @pytest.mark.parametrize("kind", ["kill_worker", "freeze"])
-async def test_who_has_the_number_of_a_process_that_is_gone_is_left_alone(
+async def test_a_process_that_reuses_the_pid_of_a_dead_member_gets_no_signal(
     local: LocalCluster, mark: ProcessIdentity, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     idle = shutil.which("sleep") or "/bin/sleep"

@@ -86,7 +86,7 @@ def test_the_page_needs_nothing_from_elsewhere() -> None:
     assert not re.search(r"https?://|<script|<link|<img|url\(|@import", drawn)
 
 
-def test_what_is_broken_and_what_lacks_stands_on_the_page() -> None:
+def test_violations_and_coverage_gaps_appear_escaped_on_the_page() -> None:
     history = with_records(
         (r.FaultUnconfirmed, {"fault": 1, "why": "<b>awake</b>"}),
         (r.Books, {"node": "<i>", **dict.fromkeys(r.CONSERVATION_TERMS, 0), "accepted": 1}),

@@ -206,7 +206,7 @@ async def test_a_run_that_is_stopped_while_it_heals_heals_to_the_end(
     assert not stage.path.exists()
 
 
-async def test_what_is_not_healed_is_told_and_stays_on_the_sheet(
+async def test_an_unhealed_fault_is_recorded_and_stays_in_the_fault_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
@@ -218,7 +218,7 @@ async def test_what_is_not_healed_is_told_and_stays_on_the_sheet(
     assert stage.path.exists()
 
 
-async def test_who_was_down_before_the_run_is_not_judged(
+async def test_a_node_that_was_down_before_the_run_is_not_probed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(final_state_reader, "_PROBE_WITHIN_S", 0)

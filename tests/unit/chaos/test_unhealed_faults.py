@@ -32,13 +32,13 @@ def of_a_dead_run(path: Path) -> None:
     path.write_text(json.dumps(text))
 
 
-def test_it_lies_beside_the_context_and_is_ours_alone(path: Path) -> None:
+def test_the_fault_file_is_next_to_the_context_and_private_to_its_owner(path: Path) -> None:
     assert path.name == "context.json.chaos-unhealed"
     with FaultFile(path):
         assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_what_was_healed_leaves_no_file(path: Path) -> None:
+def test_healing_the_last_fault_removes_the_file(path: Path) -> None:
     with FaultFile(path) as sheet:
         sheet.add(FAULT)
         sheet.remove(1)
@@ -46,7 +46,7 @@ def test_what_was_healed_leaves_no_file(path: Path) -> None:
     assert unhealed_faults.read_unhealed(path) is None
 
 
-def test_what_was_not_healed_is_left_with_all_that_healing_takes(path: Path) -> None:
+def test_an_unhealed_fault_can_be_read_back_after_its_run_died(path: Path) -> None:
     with FaultFile(path) as sheet:
         sheet.add(FAULT)
     of_a_dead_run(path)
@@ -80,7 +80,7 @@ def test_a_file_without_anything_was_written_before_any_fault(path: Path) -> Non
     assert unhealed_faults.read_unhealed(path) == ()
 
 
-def test_it_is_the_same_by_whatever_name_the_context_is_known(path: Path, tmp_path: Path) -> None:
+def test_a_symlinked_context_has_the_same_fault_file(path: Path, tmp_path: Path) -> None:
     (tmp_path / "context.json").touch()
     (tmp_path / "elsewhere").mkdir()
     other = tmp_path / "elsewhere" / "staging.json"
@@ -89,7 +89,7 @@ def test_it_is_the_same_by_whatever_name_the_context_is_known(path: Path, tmp_pa
     assert unhealed_faults.fault_file_path(str(other)) == path
 
 
-def test_nothing_begins_while_somebody_heals(path: Path, tmp_path: Path) -> None:
+def test_no_run_starts_while_another_command_heals(path: Path, tmp_path: Path) -> None:
     (tmp_path / "context.json").touch()
 
     with (
@@ -102,7 +102,7 @@ def test_nothing_begins_while_somebody_heals(path: Path, tmp_path: Path) -> None
         pass
 
 
-def test_its_name_is_on_the_disk_before_a_fault_is_made(
+def test_the_fault_file_and_its_folder_are_synced_when_a_fault_is_added(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced = []

@@ -151,7 +151,7 @@ async def test_a_node_that_the_cluster_takes_for_down_confirms() -> None:
     assert await fault.confirm() == {"n1": "down: lease_expired"}
 
 
-async def test_a_node_in_another_life_confirms() -> None:
+async def test_a_new_incarnation_confirms_the_fault() -> None:
     fault = hooked(cluster(status(incarnation=1), status(incarnation=2)))
 
     await fault.begin()
@@ -169,7 +169,7 @@ async def test_a_hook_that_does_nothing_is_not_confirmed(later: Any) -> None:
         await fault.confirm()
 
 
-async def test_a_majority_is_confirmed_by_nobody_leading() -> None:
+async def test_a_fault_on_a_majority_is_confirmed_by_the_lack_of_a_leader() -> None:
     fault = hooked(cluster(status(), {"node": "n2", "leader": ""}), takes_majority=True)
 
     await fault.begin()
@@ -191,7 +191,7 @@ async def test_a_majority_is_not_confirmed_by_silence_while_others_are_there(lat
         await fault.confirm()
 
 
-async def test_where_all_nodes_are_struck_silence_is_all_there_can_be() -> None:
+async def test_a_fault_on_all_nodes_is_confirmed_by_the_lack_of_responses() -> None:
     fault = hooked(cluster(status(), b""), takes_majority=True)
 
     await fault.begin()

@@ -63,7 +63,7 @@ def test_trouble_fails_a_run_however_often_its_history_is_judged() -> None:
     assert found.trouble == (trouble.what,)
 
 
-def test_a_register_about_which_nothing_was_found_out_proves_nothing_and_accuses_nobody(
+def test_an_undecided_register_is_a_coverage_gap_and_no_violation(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(
@@ -88,7 +88,7 @@ def test_a_run_that_shows_less_than_demanded_proves_nothing(name: str) -> None:
     ]
 
 
-def test_a_kind_without_a_turn_is_told_and_lacks_only_when_it_was_named() -> None:
+def test_a_kind_never_injected_is_a_coverage_gap_only_when_it_was_demanded() -> None:
     kinds = ("kill", "deaf")
     planned = changed(lambda edit: edit.change(GOOD.header, kinds=kinds))
     named = changed(lambda edit: edit.change(GOOD.header, kinds_demanded=kinds))
@@ -230,11 +230,13 @@ def last_change_of_a_register_is_not_read(edit: Edit) -> None:
         (lambda edit: edit.drop(r.EffectSeen), "the target was called too rarely"),
     ],
 )
-def test_what_lacks_is_named(change: Callable[[Edit], None], rule: str) -> None:
+def test_each_coverage_gap_is_reported_by_its_rule(
+    change: Callable[[Edit], None], rule: str
+) -> None:
     assert rule in rules(changed(change))
 
 
-def test_who_worked_on_unheard_and_lost_it_has_something_late_to_say() -> None:
+def test_work_taken_from_silent_nodes_without_any_stale_write_is_a_coverage_gap() -> None:
     """As long as there were some of them, and unless it is told."""
     result = changed(take_work_from_the_unheard)
     silent = changed(say_nothing_late)

@@ -70,7 +70,7 @@ def test_a_removed_file_is_back_after_a_power_loss() -> None:
     assert left["power lost"] == {"f": b"abcd"}
 
 
-def test_what_lies_in_a_folder_that_was_never_synced_is_gone_with_it() -> None:
+def test_files_in_a_folder_that_was_never_synced_are_lost_with_it() -> None:
     inside = (
         MakeFolder("/d/a"),
         Create("/d/a/f", empties=False),

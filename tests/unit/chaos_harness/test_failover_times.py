@@ -36,7 +36,7 @@ def told(*records: Record) -> list[FailoverTimes]:
     return measure_failovers(History(HEADER, (HEADER, *records)))
 
 
-def test_the_longest_move_of_a_victims_work_is_told_from_the_fault_and_from_its_loss() -> None:
+def test_the_longest_failover_is_measured_from_the_fault_and_from_the_revocation() -> None:
     found = told(
         *a_fault(1, 1_000, "n1"),
         story("a", (500, "assigned", "n1"), (1_300, "pending", ""), (1_350, "assigned", "n2")),
@@ -66,7 +66,7 @@ def test_work_that_left_by_itself_or_came_back_was_not_moved() -> None:
     assert found == [FailoverTimes(executions=0, since_fault_ms=None, since_revoked_ms=None)]
 
 
-def test_what_the_next_fault_moved_is_not_the_first_ones() -> None:
+def test_a_failover_is_attributed_to_the_latest_fault() -> None:
     found = told(
         *a_fault(1, 1_000, "n1"),
         *a_fault(2, 2_000, "n1"),
@@ -76,7 +76,7 @@ def test_what_the_next_fault_moved_is_not_the_first_ones() -> None:
     assert [one.executions for one in found] == [0, 1]
 
 
-def test_a_goal_stands_beside_the_faults_of_its_sentence_alone() -> None:
+def test_a_recovery_goal_applies_only_to_its_fault_kind_and_victim() -> None:
     of_kill = recovery_goals.outage_goal("kill", "leader")
     assert of_kill is not None
     assert str(of_kill) == "300 / 1,000 ms"

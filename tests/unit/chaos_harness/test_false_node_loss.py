@@ -61,7 +61,7 @@ def test_a_fault_of_the_node_or_of_its_way_to_a_majority_explains_it(faults: lis
         [("kill", ("n1",), 15, 16), ("freeze", ("n3",), 17, 25)],
     ],
 )
-def test_a_fault_at_another_time_or_of_somebody_else_explains_nothing(faults: list[Struck]) -> None:
+def test_a_fault_at_another_time_or_on_another_node_excuses_no_loss(faults: list[Struck]) -> None:
     assert [death.node for death in i8_false_node_loss.false_losses(lost_at_20_s(*faults))] == [
         "n2"
     ]

@@ -40,7 +40,7 @@ def test_each_round_has_every_kind_and_few_rounds_have_every_aim() -> None:
         assert {one.aim for one in found if one.kind is kind} == set(kind.aims)
 
 
-def test_what_was_not_seen_to_work_is_struck_again_but_not_for_ever() -> None:
+def test_an_unconfirmed_fault_is_retried_a_bounded_number_of_times() -> None:
     plan = FaultPlan(random.Random(1), tuple(KINDS))
     missed = plan.next()
     for _ in range(2):
@@ -105,7 +105,7 @@ def test_leaders_and_followers_with_work_are_among_the_victims() -> None:
         assert sum(aim in kind.aims for kind in KINDS.values()) >= 8
 
 
-def test_what_the_workloads_deploy_has_no_findings() -> None:
+def test_the_processes_of_the_workloads_have_no_findings() -> None:
     made = workloads.create_workloads(workloads.NAMES)
     files = repository_files(made, target="http://127.0.0.1:9")
     texts = {name: text.encode() for name, text in files.items() if name.startswith("processes/")}

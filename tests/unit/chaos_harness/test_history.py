@@ -63,7 +63,7 @@ def written(history: History) -> str:
     return "".join(to_line(record) for record in history.records)
 
 
-def test_what_is_written_is_read() -> None:
+def test_a_written_history_is_read_back() -> None:
     history = good(1)
     again = read(written(history))
     assert again.header == history.header

@@ -70,7 +70,7 @@ def test_the_nodes_of_a_dead_run_are_killed_and_its_folder_goes(
     assert len(result) == 1
 
 
-def test_a_run_that_lives_keeps_its_nodes(
+def test_the_nodes_of_a_live_run_are_kept(
     node: process_sessions.ProcessIdentity, tmp_path: Path
 ) -> None:
     own = process_sessions.current_process()
@@ -80,7 +80,7 @@ def test_a_run_that_lives_keeps_its_nodes(
     assert process_sessions.members(node)
 
 
-def test_a_number_that_was_given_to_somebody_else_is_no_run_that_lives(
+def test_the_nodes_of_a_dead_run_are_stopped_although_its_pid_was_reused(
     node: process_sessions.ProcessIdentity, tmp_path: Path
 ) -> None:
     own = process_sessions.current_process()

@@ -15,7 +15,7 @@ def test_no_version_is_changed_in_a_run_that_begins_with_todays(
     assert last_release.OPTION in output
 
 
-def test_what_the_last_release_is_not_known_to_run_is_left_out_by_name(
+def test_workloads_and_faults_that_the_last_release_lacks_are_skipped_by_name(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(last_release, "unavailable_reason", str)

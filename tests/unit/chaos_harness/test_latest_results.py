@@ -33,7 +33,7 @@ def test_the_newest_commit_counts_and_not_the_last_line() -> None:
     ]
 
 
-def test_what_is_known_of_a_commit_is_kept_where_git_does_not_have_it() -> None:
+def test_recorded_details_of_a_commit_are_kept_when_git_does_not_have_it() -> None:
     known = {"at": "2026-01-02T00:00:00+00:00", "version": "0.1.0"}
     record = {"simulations": [_simulated("0" * 40)], "commits": {"0" * 40: known}}
 

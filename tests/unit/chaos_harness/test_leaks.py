@@ -38,7 +38,7 @@ def test_a_run_whose_processes_are_all_young_passes_and_says_that_leaks_were_not
     assert "process leaks were not checked" in capsys.readouterr().out
 
 
-def test_only_lives_with_work_between_their_looks_are_told_as_compared() -> None:
+def test_only_processes_with_work_between_measurements_count_as_compared() -> None:
     history = young_at_the_end("n2")
     found = report_data.build_report_data(history, check_history(history))["leaks"]
 

@@ -90,7 +90,7 @@ def test_a_read_may_see_a_write_that_is_under_way_or_not() -> None:
     assert check_register([write("a", 1, 9), read(None, 2, 3)]).outcome is YES
 
 
-def test_what_one_reader_saw_the_next_one_sees() -> None:
+def test_a_later_read_cannot_miss_a_write_that_an_earlier_read_saw() -> None:
     calls = [write("a", 1, 9), read("a", 2, 3), read(None, 4, 5)]
     assert check_register(calls).outcome is NO
 
@@ -112,7 +112,7 @@ def test_an_unknown_write_may_never_come() -> None:
     assert check_register(calls).outcome is YES
 
 
-def test_of_two_swaps_from_one_value_one_wins() -> None:
+def test_only_one_of_two_swaps_from_the_same_value_can_win() -> None:
     first = swap(None, "a", 1, 5, matched=True)
     assert check_register([first, swap(None, "b", 2, 6, matched=False)]).outcome is YES
     assert check_register([first, swap(None, "b", 2, 6, matched=True)]).outcome is NO

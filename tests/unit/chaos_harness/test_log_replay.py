@@ -51,7 +51,7 @@ def on_disk(data: Path, log: Log) -> Path:
     return data
 
 
-def test_only_a_word_that_changed_something_counted_whichever_disk_has_it(tmp_path: Path) -> None:
+def test_replay_across_disks_accepts_only_commands_that_changed_the_state(tmp_path: Path) -> None:
     story = a_story()
     parts = {"n1": story.log[:5], "n2": story.log[5:]}
     saved = {on_disk(tmp_path / node, log): story.machine for node, log in parts.items()}
@@ -61,7 +61,7 @@ def test_only_a_word_that_changed_something_counted_whichever_disk_has_it(tmp_pa
     assert result == [("checkpoint", False), ("end", True), ("end", False)]
 
 
-def test_nothing_is_told_of_a_log_without_its_beginning(tmp_path: Path) -> None:
+def test_a_log_without_its_beginning_yields_no_commands(tmp_path: Path) -> None:
     story = a_story()
 
     assert (
@@ -69,7 +69,7 @@ def test_nothing_is_told_of_a_log_without_its_beginning(tmp_path: Path) -> None:
     )
 
 
-def test_nothing_is_told_of_a_replay_that_ends_with_another_hash(tmp_path: Path) -> None:
+def test_a_replay_that_ends_with_another_hash_yields_no_commands(tmp_path: Path) -> None:
     story = a_story()
     other = StateMachine(story.state, rolling_hash=b"another")
 

@@ -25,7 +25,7 @@ def broken(change: Callable[[Edit], None], good: History = GOOD) -> set[str]:
     return {f"{one.invariant} {one.rule}" for one in checker.check_history(history).violations}
 
 
-def test_a_process_that_may_begin_anew_tells_its_steps_again() -> None:
+def test_a_process_that_may_restart_may_repeat_its_steps() -> None:
     def again(edit: Edit, *, may_restart: bool) -> None:
         execution = edit.ending("orders").execution
         edit.rows(execution, lambda row: [row, row] if row.facts.get("step") == "note" else [row])
@@ -76,7 +76,7 @@ def test_on_a_busy_machine_a_step_may_be_repeated_when_it_timed_out() -> None:
     )
 
 
-def test_what_a_process_loads_while_it_is_young_is_no_growth() -> None:
+def test_descriptors_opened_during_warm_up_are_no_leak() -> None:
     def growing(edit: Edit, *, looks: int) -> None:
         first = GOOD.each(r.Measured)[0]
         for number in range(1, looks + 1):
@@ -90,7 +90,7 @@ def test_what_a_process_loads_while_it_is_young_is_no_growth() -> None:
     assert broken(lambda edit: growing(edit, looks=1)) == set()
 
 
-def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
+def test_a_replaced_execution_needs_no_cancel_request() -> None:
     def replaced(edit: Edit, *, is_declared: bool) -> None:
         ending = edit.ending(state=ExecutionState.CANCELLED)
         edit.refuse_cancels(ending.execution)
@@ -103,7 +103,7 @@ def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
     assert broken(lambda edit: replaced(edit, is_declared=True)) == set()
 
 
-def test_what_nobody_answers_for_may_stay_parked() -> None:
+def test_an_execution_may_stay_in_doubt_when_the_run_allows_parked_work() -> None:
     def in_doubt(edit: Edit, *, may_remain: bool) -> None:
         execution = edit.ending("orders").execution
         edit.rows(execution, lambda row: [] if row.kind == "ended" else [row])
@@ -141,7 +141,7 @@ def test_what_nobody_answers_for_may_stay_parked() -> None:
     assert broken(lambda edit: in_doubt(edit, may_remain=True)) == set()
 
 
-def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() -> None:
+def test_an_effect_may_arrive_late_until_the_late_effect_bound() -> None:
     def late(edit: Edit, *, by_us: int) -> None:
         execution = edit.ending("orders").execution
         edit.add_final_show(execution, ExecutionState.COMPLETED)
@@ -172,7 +172,7 @@ def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() 
     }
 
 
-def test_the_end_of_a_token_and_its_last_word_may_stand_in_one_entry() -> None:
+def test_a_command_may_commit_in_the_entry_that_revokes_its_token() -> None:
     def last_word(edit: Edit, *, behind: int) -> None:
         execution = edit.ending(moved=True).execution
         rows = GOOD.timelines[execution].rows
@@ -199,12 +199,12 @@ def test_a_disk_that_was_taken_on_purpose_may_be_empty_and_vote_again() -> None:
 
 
 @pytest.mark.parametrize("kind", [r.Timeline, r.Measured, r.Books, r.Led])
-def test_what_was_not_looked_at_breaks_nothing(kind: type[Record]) -> None:
+def test_missing_records_cause_no_violation(kind: type[Record]) -> None:
     """That it lacks is for the verdict to say."""
     assert broken(lambda edit: edit.drop(kind)) == set()
 
 
-def test_what_a_lost_owner_had_sent_may_be_carried_out_beside_the_next() -> None:
+def test_a_request_of_an_owner_whose_lease_expired_may_overlap_the_next_execution() -> None:
     """Also where no fault took him: a busy machine may leave a node without its lease."""
     cancelling = good(2)
 

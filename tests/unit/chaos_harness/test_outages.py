@@ -34,7 +34,7 @@ def history(*records: list[Record]) -> History:
     return History(HEADER, (HEADER, *(one for some in records for one in some)))
 
 
-def test_silence_that_goes_on_long_behind_a_fault_is_told_to_its_end() -> None:
+def test_an_outage_that_outlasts_its_fault_is_measured_to_its_end() -> None:
     run = history(accepted(900, 2_100, 12_000, 12_100), a_fault(1, 1_000, 2_000))
 
     assert outages_ms(run) == {1: 9_900}
@@ -47,7 +47,7 @@ def test_silence_ends_for_a_fault_where_the_next_one_begins() -> None:
     assert outages_ms(run) == {1: 1_900, 2: 9_900}
 
 
-def test_what_nobody_asked_for_any_more_is_no_outage() -> None:
+def test_an_outage_ends_when_clients_stop_sending() -> None:
     assert outages_ms(history(accepted(900, 2_100), a_fault(1, 1_000, 2_000))) == {1: 2_900}
 
 

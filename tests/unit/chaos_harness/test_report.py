@@ -78,7 +78,7 @@ def test_a_new_leader_is_told_where_the_old_one_was_the_victim() -> None:
     assert [fault["new_leader_ms"] for fault in faults] == [10, 10, None, None]
 
 
-def test_the_cost_of_faults_that_struck_together_is_nobodys() -> None:
+def test_the_outage_of_overlapping_faults_is_attributed_to_no_kind() -> None:
     found = told(good(3))
     faults, kinds = found["faults"], found["recovery"]
 
@@ -90,7 +90,7 @@ def test_the_cost_of_faults_that_struck_together_is_nobodys() -> None:
     assert costs["kill"]["all"] == [faults[0]["outage_ms"]]
 
 
-def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
+def test_each_kind_is_shown_with_its_goals_and_whether_it_met_them(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(shared_data, "outages_ms", lambda _: {1: 400, 2: 400, 3: 0, 4: 0})
@@ -116,7 +116,7 @@ def test_each_kind_that_struck_alone_has_a_histogram(monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.parametrize("kind", ["deaf", "mute", "halves"])
-def test_who_is_cut_off_in_any_way_has_the_goals_of_who_is_isolated(kind: str) -> None:
+def test_every_kind_of_partition_has_the_goals_of_isolation(kind: str) -> None:
     for goal_of in report_data.GOALS.values():
         for aim in ("leader", "busy follower"):
             assert goal_of(kind, aim) == goal_of("isolate", aim)
@@ -132,7 +132,7 @@ def test_the_page_is_whole_and_fetches_nothing() -> None:
     assert reader.rows > len(good(3).faults)
 
 
-def test_what_broke_stands_on_the_page() -> None:
+def test_a_violation_appears_on_the_page() -> None:
     edit = Edit(good(3))
     named = MUTANTS["execution_lost_everywhere"].plant(edit)
     found = told(edit.build())
@@ -186,7 +186,7 @@ def test_a_run_that_is_recorded_again_counts_once(
     assert record.RECORD.read_text(encoding="utf-8") == once
 
 
-def test_a_history_that_is_judged_again_is_told_as_after_its_run(
+def test_checking_a_saved_history_prints_the_summary_of_its_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     history = good(3)
@@ -210,7 +210,9 @@ def test_a_history_that_is_judged_again_ends_as_its_run(
     assert main([str(tmp_path)]) == code
 
 
-def test_what_is_no_text_is_no_history(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_binary_file_is_refused_as_a_history(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = tmp_path / "history.jsonl"
     path.write_bytes(b"\x1f\x8b\xff\n")
 
@@ -218,7 +220,7 @@ def test_what_is_no_text_is_no_history(tmp_path: Path, capsys: pytest.CaptureFix
     assert f"chaos report: {path}: line 1: " in capsys.readouterr().err
 
 
-def test_where_there_is_no_history_it_says_what_to_name(
+def test_a_folder_without_a_history_is_refused_with_a_hint(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([str(tmp_path)]) == 2
@@ -242,7 +244,7 @@ def test_a_report_that_cannot_be_written_is_no_failed_run(
     "option", ["--simulations", "--crash-points", "--mutation-tests", "--runs"]
 )
 @pytest.mark.parametrize(("name", "why"), [("gone", "No such file"), ("text", "it is not JSON")])
-def test_what_cannot_be_read_is_not_recorded(
+def test_an_unreadable_result_file_is_not_recorded(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str, name: str, why: str
 ) -> None:
     (tmp_path / "text").write_text("passed\n", encoding="utf-8")

@@ -153,7 +153,7 @@ def test_a_smoke_plans_every_kind_and_more_faults_than_it_demands() -> None:
     assert 25 <= main.SMOKE_FAULTS_MIN < len(kinds) < main.SMOKE_INJECTIONS
 
 
-async def test_whoever_stops_recording_before_the_end_is_trouble() -> None:
+async def test_a_watcher_that_fails_early_is_reported() -> None:
     async def dies() -> None:
         raise KeyError("epoch")
 

@@ -89,7 +89,7 @@ def test_a_call_that_another_thread_interrupts_counts_when_it_returns() -> None:
         "7 +++ exited with 0 +++",
     ],
 )
-def test_what_changed_nothing_that_can_be_found_again_is_left_out(line: str) -> None:
+def test_calls_without_a_lasting_change_to_the_folder_are_skipped(line: str) -> None:
     assert read(line) == []
 
 
@@ -103,6 +103,6 @@ def test_what_changed_nothing_that_can_be_found_again_is_left_out(line: str) -> 
         "nonsense",
     ],
 )
-def test_what_is_not_understood_is_an_error(line: str) -> None:
+def test_an_unsupported_line_is_a_parse_error(line: str) -> None:
     with pytest.raises(TraceParseError):
         read(line)

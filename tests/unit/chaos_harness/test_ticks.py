@@ -10,7 +10,7 @@ from molecule.chaos.history.external_records import Due
 from molecule.chaos.history.recorder import HistoryRecorder
 
 
-def test_what_falls_due_is_told_without_a_look_at_what_fired() -> None:
+def test_due_times_are_derived_from_the_on_and_off_times_alone() -> None:
     recording = HistoryRecorder()
 
     ticks.record_due_times(recording, on_ms=(100_300, 101_300), off_ms=(110_200, 111_200))

@@ -124,7 +124,7 @@ def test_folder_of_a_cluster_may_be_moved(shell: Shell) -> None:
     assert "no node n1" in shell.run("node", "show", "n1").stderr
 
 
-def test_nothing_to_tell_is_json_too(shell: Shell, service: FakeGatewayService) -> None:
+def test_empty_results_are_valid_json(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["postmortems"] = {"items": [], "next": None}
     service.resources["last_backup/"] = {"name": "", "under_way": False}
     lost = shell.run("cluster", "postmortem", "--last", "-o", "json")

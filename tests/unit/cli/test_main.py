@@ -71,7 +71,7 @@ def _run_in_shell(body: str, redirect: str, **environ: str) -> subprocess.Comple
 
 @pytest.mark.parametrize("body", [_TABLE, _JSON], ids=["table", "json"])
 @pytest.mark.parametrize("redirect", ["| true", ">&- 2>&- <&-"])
-def test_nobody_who_reads_is_no_failure(body: str, redirect: str) -> None:
+def test_closed_output_is_not_a_failure(body: str, redirect: str) -> None:
     ran = _run_in_shell(body, redirect)
 
     assert (ran.returncode, ran.stderr) == (0, b"")

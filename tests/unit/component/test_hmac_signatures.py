@@ -104,17 +104,17 @@ def test_well_known_senders_are_known(signature: Signature, came: RawRequest, ke
 
 
 @pytest.mark.parametrize("at", ["1531420318", "1531420918000", "2018-07-12T18:36:58Z"])
-def test_what_was_signed_a_moment_ago_is_taken(at: str) -> None:
+def test_a_recent_signature_is_accepted(at: str) -> None:
     check(STAMPED, signed(at=at), b"key")
 
 
 @pytest.mark.parametrize("at", ["1531420317", "1531420919", "", "soon", "9" * 400, "-1"])
-def test_what_was_signed_long_ago_or_will_be_is_refused(at: str) -> None:
+def test_a_timestamp_outside_the_tolerance_is_refused(at: str) -> None:
     with pytest.raises(Unauthenticated, match="too far from the current time"):
         check(STAMPED, signed(at=at), b"key")
 
 
-def test_nobody_can_write_a_new_time_on_an_old_signature() -> None:
+def test_an_old_signature_does_not_match_a_new_timestamp() -> None:
     old = signed(at="1531000000")
     with pytest.raises(Unauthenticated, match="does not match this request"):
         check(STAMPED, RawRequest({**old.headers, "x-at": "1531420618"}, old.body), b"key")
@@ -129,7 +129,7 @@ def test_a_missing_header_is_told_by_its_name(lacks: str) -> None:
 
 
 @pytest.mark.parametrize("told", ["", " ", "sha256=", "ü", "0" * 64])
-def test_what_is_no_signature_is_refused(told: str) -> None:
+def test_a_malformed_signature_is_refused(told: str) -> None:
     came = RawRequest({**signed().headers, "x-signature": told}, b"{}")
     with pytest.raises(Unauthenticated):
         check(STAMPED, came, b"key")
@@ -153,6 +153,6 @@ def test_without_a_key_nobody_is_let_in() -> None:
         ({"algorithm": "md5"}, "algorithm"),
     ],
 )
-def test_what_would_protect_nothing_is_refused(settings: dict[str, str], what: str) -> None:
+def test_insecure_signature_settings_are_refused(settings: dict[str, str], what: str) -> None:
     with pytest.raises(InvalidConfig, match=what):
         Signature(**{"header": "x-signature", **settings})

@@ -49,7 +49,7 @@ def test_the_same_class_twice_is_one_component() -> None:
     assert [found.type for found in registry.components()] == ["elsewhere"]
 
 
-def test_what_nobody_declared_is_unknown() -> None:
+def test_an_undeclared_component_is_unknown() -> None:
     for ask in (Registry().step, Registry().connector, Registry().trigger):
         with pytest.raises(UnknownComponent, match="zzz"):
             ask("zzz")

@@ -63,7 +63,7 @@ def test_a_step_is_another_one_when_its_author_wrote_something_else() -> None:
     assert changed["late/tell"] != before["late/tell"]
 
 
-def test_a_folder_and_the_version_made_of_it_are_told_alike() -> None:
+def test_a_folder_and_its_built_version_have_the_same_description() -> None:
     read = package.read(FILES, REGISTRY, LIMITS)
     assert description.of_repository(read, FILES, LATE, LIMITS) == described()
 
@@ -86,7 +86,7 @@ def test_an_environment_tells_where_connections_lead() -> None:
     assert (found.credentials, found.values_missing, found.findings) == ((), (), ())
 
 
-def test_what_names_a_secret_is_told_and_never_taken_for_an_address() -> None:
+def test_a_secret_reference_is_listed_as_a_credential_and_not_as_an_address() -> None:
     desk = b'{credential: "env:DESK", base_url: "https://desk.internal"}'
     found = describe_in_environment(settings(**{'{base_url: "https://desk.internal"}': desk}))
     assert found.credentials == ("env:DESK",)

@@ -10,7 +10,7 @@ from tests.unit.definition.builders import REGISTRY
 from tests.unit.definition.late_flights import FILES, ROW
 
 
-def test_it_is_built_without_a_finding_or_warning() -> None:
+def test_the_example_builds_without_a_finding_or_warning() -> None:
     built = build(FILES, "dev", REGISTRY)
     assert (built.findings, built.warnings) == ((), ())
     (version,) = built.versions
@@ -20,7 +20,7 @@ def test_it_is_built_without_a_finding_or_warning() -> None:
     assert (options.failover, options.has_trigger, options.crash_budget) == ("resume", True, 3)
 
 
-def test_it_opens_with_each_step_as_it_is_written() -> None:
+def test_the_package_opens_with_each_step_as_written() -> None:
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
     assert opened.version == built.versions[0].version
@@ -45,7 +45,7 @@ def test_it_opens_with_each_step_as_it_is_written() -> None:
     assert {step.on_error for step in steps.values()} == {OnError.FAIL}
 
 
-def test_its_door_gives_key_and_business_keys() -> None:
+def test_admission_derives_the_concurrency_key_and_business_keys() -> None:
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
     stamp = opened.stamper.stamp([Document(DocumentId("0"), ROW)], now_ms=0)
@@ -53,7 +53,7 @@ def test_its_door_gives_key_and_business_keys() -> None:
     assert stamp.track == {"flight": "UA1545", "plane": "N14228"}
 
 
-def test_its_connections_have_the_settings_of_the_environment() -> None:
+def test_connections_have_the_settings_of_the_environment() -> None:
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
     assert sorted(opened.connections) == ["airline-desk", "inbox", "warehouse"]

@@ -226,7 +226,7 @@ def test_bytes_that_are_no_package_are_damaged_data(garbage: bytes) -> None:
         open_package(build(FILES, "dev", REGISTRY).versions[0].package, garbage, REGISTRY)
 
 
-def test_a_door_refuses_a_document_without_the_key() -> None:
+def test_admission_refuses_a_document_without_the_concurrency_key() -> None:
     built = build(FILES, "dev", REGISTRY)
     door = open_package(built.versions[0].package, built.environment_settings, REGISTRY).stamper
     with pytest.raises(
@@ -255,7 +255,7 @@ def test_a_door_refuses_a_document_without_the_key() -> None:
         ),
     ],
 )
-def test_a_door_refuses_keys_over_their_limit(limits: Limits, said: str) -> None:
+def test_admission_refuses_keys_over_their_length_limit(limits: Limits, said: str) -> None:
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY, limits)
     document = Document(DocumentId("0"), {"flight": "1", "carrier": "UA", "tailnum": "N14228"})
@@ -273,7 +273,9 @@ def test_a_trigger_switched_off_or_not_named_is_off() -> None:
 
 
 @pytest.mark.parametrize(("process", "doubts"), [("late-flights", 0), ("late-fligths", 1)])
-def test_who_hears_a_process_that_is_not_here_is_warned(process: str, doubts: int) -> None:
+def test_a_trigger_on_a_process_outside_the_repository_gets_a_warning(
+    process: str, doubts: int
+) -> None:
     text = f"trigger: {{type: process, process: {process}}}\nsteps: [{{id: s, type: stop}}]\n"
     built = with_files(processes__tell=f"molecule: 1\nprocess: tell\n{text}".encode())
     assert built.findings == ()

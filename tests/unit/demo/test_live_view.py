@@ -30,7 +30,7 @@ def test_the_picture_shows_who_leads_and_who_is_away() -> None:
     assert "n1 was killed" in text
 
 
-def test_the_picture_is_drawn_before_the_first_look() -> None:
+def test_the_view_renders_before_the_first_poll() -> None:
     assert "0 of 100 executions" in rendered(Frame(work=100, seconds=0.0, cluster=None))
 
 

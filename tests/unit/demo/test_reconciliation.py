@@ -65,7 +65,7 @@ def test_a_flight_that_the_table_lacks_is_missing() -> None:
     assert found == replace(CLEAN, rows_found=1, missing=1)
 
 
-def test_a_flight_that_nobody_told_is_missing() -> None:
+def test_a_flight_without_a_delivery_is_missing() -> None:
     assert reconcile(table=[LATE, OTHER], target=[a_delivery(LATE, "1")]) == replace(
         CLEAN, missing=1
     )

@@ -141,7 +141,7 @@ def test_every_type_has_its_story() -> None:
     assert types == set(STORIES) - {"operation"}
 
 
-def test_a_block_is_told_behind_what_is_inside_with_all_its_time() -> None:
+def test_a_block_is_recorded_after_its_steps_with_its_total_duration() -> None:
     execution = play("{id: it, type: foreach, steps: [{id: pause, type: wait, for: 1h}]}")
     result = [note.step for note in execution.kept.notes]
     assert result == ["it/pause", "it/pause", "it"]
@@ -150,7 +150,7 @@ def test_a_block_is_told_behind_what_is_inside_with_all_its_time() -> None:
     assert block.started_at_ms < NOW_MS + 3_600_000
 
 
-def test_a_line_tells_of_all_attempts_of_its_step() -> None:
+def test_a_step_has_one_timeline_row_across_attempts() -> None:
     """When it began and its first error survive the owner that knew them."""
     target = Target(failures={"it": [(ErrorClass.DATA, False)]})
     calm = play("{id: it, type: target.tell, on_error: continue}", target=target)

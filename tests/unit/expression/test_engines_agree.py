@@ -88,7 +88,7 @@ def test_both_engines_give_the_same(source: str) -> None:
 
 @pytest.mark.parametrize("source", ABOVE)
 @pytest.mark.parametrize("parent", [ORDER, [ORDER, ORDER], {}], ids=["one", "list", "empty"])
-def test_of_a_name_all_is_there_that_is_read(source: str, parent: Any) -> None:
+def test_engines_agree_on_expressions_that_read_parent(source: str, parent: Any) -> None:
     found = []
     for engine in (FAST, SLOW):
         try:

@@ -69,7 +69,7 @@ def test_a_condition_must_be_true_or_false(engine: Engine) -> None:
 
 
 @pytest.mark.parametrize("value", ["yes", 1, [True], None])
-def test_what_is_merely_truthy_is_no_condition(engine: Engine, value: Any) -> None:
+def test_a_truthy_value_is_not_a_valid_condition(engine: Engine, value: Any) -> None:
     with pytest.raises(StepError, match="must return true or false"):
         compile_one("flag", engine, field="if").is_true(a_document({"flag": value}), Names())
 

@@ -88,7 +88,7 @@ def test_the_reference_has_an_example_of_each_function() -> None:
         ('$map(["1"], $add)', r"\$add: takes 2 arguments, got 1"),
     ],
 )
-def test_what_a_function_refuses_is_an_error_of_the_document_that_names_it(
+def test_an_invalid_argument_is_a_data_error_that_names_the_function(
     engine: Engine, source: str, told: str
 ) -> None:
     with pytest.raises(StepError, match=told) as raised:
@@ -101,7 +101,7 @@ def test_what_a_function_refuses_is_an_error_of_the_document_that_names_it(
     "source",
     ["$base64encode(name)", "name.$base64encode()", "name ~> $base64encode", "{'of': $own(name)}"],
 )
-def test_no_letter_is_garbled_by_base64_without_a_word(source: str) -> None:
+def test_base64encode_refuses_characters_outside_latin_1(source: str) -> None:
     own = Function("own", 1, 1, source="function($name) { $base64encode($name) }")
     engine = FAST.with_functions((own,))
     assert value_of(engine, source, {"name": "Gr\u00fc\u00dfe"}) in ("R3L832U=", {"of": "R3L832U="})
@@ -172,7 +172,9 @@ def test_an_unknown_name_is_told_with_the_nearest_one() -> None:
         ("$substringBefore('a,b', ',')", "a"),
     ],
 )
-def test_what_only_looks_like_a_wrong_call_is_none(engine: Engine, source: str, gives: Any) -> None:
+def test_an_expression_that_only_resembles_an_invalid_call_is_accepted(
+    engine: Engine, source: str, gives: Any
+) -> None:
     assert value_of(engine, source, {"$add(1)": None}) == gives
 
 

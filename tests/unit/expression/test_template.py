@@ -35,7 +35,7 @@ def test_numbers_inside_a_text_have_no_exponent() -> None:
     )
 
 
-def test_one_replacement_alone_keeps_its_type() -> None:
+def test_a_lone_placeholder_keeps_its_type() -> None:
     value = {"n": 7, "list": [1], "nothing": None}
     assert filled(["${n}", "${list}", "${nothing}"], value) == [7, [1], None]
 

@@ -34,7 +34,7 @@ def suggested(found):
         (FAR, {"prefer": {"near": "erp"}}),
     ],
 )
-def test_there_is_no_advice_without_a_problem_where_the_process_runs(other, placement):
+def test_no_advice_is_given_without_a_problem_where_the_process_runs(other, placement):
     assert advice(at("a", NEAR, "plant", near="erp"), at("b", other), **placement) is None
 
 

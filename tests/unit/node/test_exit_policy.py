@@ -12,7 +12,7 @@ def group(*errors: Exception) -> BaseExceptionGroup[BaseException]:
     return BaseExceptionGroup("outer", [BaseExceptionGroup("inner", list(errors))])
 
 
-def test_a_disk_that_fails_while_the_node_runs_is_looked_at_by_the_next_life() -> None:
+def test_a_disk_failure_at_run_time_restarts_the_node_without_an_operator() -> None:
     # Found by runs with faults: one sync that failed stopped the node until a person came.
     assert not exit_policy.needs_operator("n1", group(DiskFailed("could not be synced")))
 
@@ -23,7 +23,9 @@ def test_a_disk_that_fails_while_the_node_starts_may_be_well_again_too() -> None
     assert exit_policy.needs_operator("n1", DamagedData("a flipped byte"))
 
 
-def test_what_is_wrong_at_every_start_is_said_as_it_is(capsys: pytest.CaptureFixture[str]) -> None:
+def test_permanent_startup_errors_are_printed_and_need_an_operator(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     errors = InvalidConfig("the certificate is of another node"), DamagedData("a flipped byte")
     assert exit_policy.needs_operator("n1", group(*errors))
 

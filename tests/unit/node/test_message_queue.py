@@ -23,7 +23,7 @@ def numbers(messages: list[w.FromWorker]) -> list[int]:
     return [message.number for message in messages]
 
 
-async def test_what_waits_leaves_together_and_in_order() -> None:
+async def test_queued_messages_are_taken_together_and_in_order() -> None:
     queue = a_queue(*[a_message(number) for number in range(5)])
     assert numbers(await queue.take()) == [0, 1, 2, 3, 4]
     assert len(queue) == 0
@@ -35,7 +35,7 @@ async def test_a_batch_has_a_size_and_a_large_message_leaves_alone() -> None:
     assert [numbers(await queue.take()) for _ in range(3)] == [[0, 1], [2], [3]]
 
 
-async def test_who_takes_waits_for_the_first_message() -> None:
+async def test_take_waits_for_the_first_message() -> None:
     queue = a_queue()
     taking = asyncio.ensure_future(queue.take())
     await asyncio.sleep(0)
@@ -43,7 +43,7 @@ async def test_who_takes_waits_for_the_first_message() -> None:
     assert numbers(await taking) == [7]
 
 
-async def test_what_was_put_before_the_end_still_leaves_and_nothing_after_it() -> None:
+async def test_end_keeps_earlier_messages_and_drops_later_ones() -> None:
     queue = a_queue(a_message(1))
     queue.end()
     queue.put(a_message(2))

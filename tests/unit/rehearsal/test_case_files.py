@@ -47,7 +47,7 @@ def test_an_operation_without_an_answer_says_what_to_write() -> None:
     ]
 
 
-def test_one_answer_too_few_is_told_with_their_number() -> None:
+def test_a_missing_answer_is_reported_with_the_number_of_answers() -> None:
     case = "input: [{currency: A}, {currency: B}]\nanswers: {ask: [{status: 200}]}\nexpect: {}"
     (result,) = problems(ASK, case)
     assert result.startswith("ask makes call 2 (GET /rates/B), beyond the 1 listed in `answers`")
@@ -101,7 +101,7 @@ def test_rows_are_the_answer_of_a_query() -> None:
     assert problems(steps % "one", case % "{error: data}") == []
 
 
-def test_what_only_writes_needs_no_answer_and_is_an_effect() -> None:
+def test_a_write_only_step_needs_no_answer_and_counts_as_an_effect() -> None:
     steps = "- {id: keep, type: sql.upsert, connection: store, table: t, match: [a]}"
     case = "input: [{a: 1}]\nexpect: {effects: %s}"
     assert problems(steps, case % "[keep]") == []
@@ -112,7 +112,7 @@ def test_what_only_writes_needs_no_answer_and_is_an_effect() -> None:
     assert problems(steps, case % "[]")
 
 
-def test_what_is_sent_over_http_is_compared_as_json() -> None:
+def test_an_http_body_is_compared_as_json() -> None:
     case = """
         input: [{flight: UA15}]
         answers: {tell: {status: 201}}
@@ -206,7 +206,7 @@ def test_a_schedule_brings_its_own_document() -> None:
     )
 
 
-def test_an_input_that_no_door_lets_in_is_told() -> None:
+def test_an_input_rejected_at_admission_is_reported() -> None:
     (result,) = problems(
         "- {id: end, type: stop}",
         "input: [{a: 1}]\nexpect: {}",

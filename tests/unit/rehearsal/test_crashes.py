@@ -50,7 +50,7 @@ def test_a_verify_that_takes_done_for_not_done_is_caught() -> None:
     assert before[0].splitlines()[1:] == ['  -"tell"']
 
 
-def test_what_verify_is_answered_may_be_fixed() -> None:
+def test_verify_can_be_given_a_fixed_answer() -> None:
     case = CASE.replace("{done: {status: 200}, not_done: {status: 404}}", "[{status: 404}]")
     assert problems(TELL + VERIFY % (200, 404), f"{case}crash: {{during: tell}}\n") == []
 
@@ -89,7 +89,7 @@ def test_idempotent_and_pure_steps_are_done_again_with_the_same_answers() -> Non
     assert found.results[0].crashes == 12
 
 
-def test_what_was_read_and_not_committed_is_read_again_and_answered_the_same() -> None:
+def test_an_uncommitted_read_is_repeated_with_the_same_answer() -> None:
     steps = """
         - {id: ask, type: http.request, connection: desk, path: /n, output: {into: n}}
         - {id: keep, type: sql.upsert, connection: store, table: t, match: [n]}
@@ -107,7 +107,7 @@ def test_what_was_read_and_not_committed_is_read_again_and_answered_the_same() -
     assert problems(steps, case % ("note", 2), head=restart) == []
 
 
-def test_a_refusal_that_was_committed_is_not_heard_again() -> None:
+def test_a_committed_refusal_is_not_replayed_after_a_crash() -> None:
     steps = """
         - id: both
           type: parallel
@@ -130,7 +130,7 @@ def test_a_refusal_that_was_committed_is_not_heard_again() -> None:
     assert problems(steps, case) == []
 
 
-def test_what_a_worker_remembered_is_gone() -> None:
+def test_a_crash_clears_the_cache_of_the_worker() -> None:
     steps = """
         - {id: put, type: cache.put, cache: c, key: n, value: 5}
         - {id: keep, type: sql.upsert, connection: store, table: t, match: [n], exactly_once: true}

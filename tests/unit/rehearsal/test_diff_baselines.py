@@ -20,7 +20,7 @@ expect:
 """
 
 
-def test_what_was_added_changed_and_removed_goes_on() -> None:
+def test_added_changed_and_removed_documents_are_output() -> None:
     assert problems(FIND % "", CASE) == []
     assert problems(FIND % "", CASE, everywhere=True) == []
 
@@ -36,7 +36,7 @@ def test_only_what_counts_is_compared_and_the_first_time_all_is_new() -> None:
     assert problems(FIND % "", f"input: [{{id: 1}}]\nexpect: {{documents: [{new}]}}") == []
 
 
-def test_true_in_the_place_of_one_is_a_change_and_two_point_zero_for_two_is_none() -> None:
+def test_true_differs_from_one_but_a_float_equals_its_integer() -> None:
     case = """
         last: {find: [{id: 1, paid: 1, old: false}, {id: 2, pieces: 2, tags: [0]}]}
         input: [{id: 1, paid: true, old: false}, {id: 2, pieces: 2.0, tags: [0]}]
@@ -71,6 +71,6 @@ def test_two_documents_of_one_key_are_an_error() -> None:
         ("{fnd: []}", "orders has no step fnd"),
     ],
 )
-def test_a_slip_in_a_case_is_told(last: str, what: str) -> None:
+def test_an_invalid_last_section_is_reported(last: str, what: str) -> None:
     found = report(FIND % "", f"last: {last}\ninput: [{{id: 1}}]\nexpect: {{}}")
     assert [finding.what for finding in found.findings] == [what]

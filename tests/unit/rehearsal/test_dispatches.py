@@ -5,7 +5,7 @@ from tests.unit.rehearsal.case_runner import problems
 START = "- {id: start, type: dispatch, process: 'prices-${region}'%s}"
 
 
-def test_what_is_started_is_seen_as_an_effect() -> None:
+def test_a_dispatch_is_listed_as_an_effect() -> None:
     case = """
         input: [{region: north}, {region: south}]
         expect:

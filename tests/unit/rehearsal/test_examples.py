@@ -98,7 +98,7 @@ def test_every_example_holds_with_a_crash_at_every_step(name: str) -> None:
 
 
 @pytest.mark.parametrize("files", REPOSITORIES.values(), ids=REPOSITORIES)
-def test_nobody_has_to_doubt_an_example(files: dict[str, bytes]) -> None:
+def test_examples_have_no_lint_errors_or_warnings(files: dict[str, bytes]) -> None:
     result = lint(files, REGISTRY, Limits())
     assert (result.faults, result.warnings) == ((), ())
 
@@ -126,7 +126,7 @@ def test_every_pattern_can_be_seen() -> None:
     assert folders - {"README.md"} == RUNNABLE_PATTERNS.keys()
 
 
-def test_what_is_said_to_come_later_is_refused_today() -> None:
+def test_features_documented_as_planned_are_refused() -> None:
     """When a word begins to work, the rows that name it need an example instead."""
     assert planned_features(PATTERNS) - LATER == set()
     assert planned_features(LANGUAGE) - LATER == set()
@@ -155,7 +155,7 @@ def contains_block(block: str, text: str) -> bool:
     return any(f"\n{indent(block, more)}" in f"\n{text}" for more in begins)
 
 
-def test_what_the_language_page_shows_is_a_part_of_an_example() -> None:
+def test_every_snippet_of_the_language_page_is_part_of_an_example() -> None:
     texts = [content.decode() for files in REPOSITORIES.values() for content in files.values()]
     shown_there = blocks(LANGUAGE)
     assert len(shown_there) > 10
@@ -178,7 +178,7 @@ def keywords_of(node: Any) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("path", [path for path in WHOLE if path.startswith("processes/")])
-def test_whoever_writes_a_complete_process_needs_no_word_that_is_not_on_the_page(path: str) -> None:
+def test_the_complete_process_uses_only_keywords_from_the_language_page(path: str) -> None:
     process = yaml.safe_load(WHOLE[path])
     text = re.sub(r"```.*?```", "", LANGUAGE, flags=re.DOTALL)
     code = " ".join(blocks(LANGUAGE) + re.findall(r"`([^`]+)`", text))

@@ -48,7 +48,7 @@ def test_without_a_time_out_it_waits() -> None:
         ("[]", "ok requests approval number 1, beyond the 0 listed in `answers`"),
     ],
 )
-def test_an_answer_that_is_none_is_told(answer: str, told: str) -> None:
+def test_an_invalid_answer_is_reported(answer: str, told: str) -> None:
     case = f"input: [{{n: 1}}]\nanswers: {{ok: {answer}}}\nexpect: {{}}"
     assert problems(STEPS, case) == [told]
 
@@ -58,7 +58,7 @@ def test_other_steps_that_ask_nobody_take_no_answers() -> None:
     assert "makes no external call" in str(found.findings[0])
 
 
-def test_what_a_step_tells_people_is_compared() -> None:
+def test_a_notification_is_compared_as_an_effect() -> None:
     says = '- {id: say, type: notify, route: desk, title: "Order ${id} waits", text: "Look"}'
     case = """
         input: {id: 7}

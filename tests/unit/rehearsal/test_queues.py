@@ -17,12 +17,12 @@ expect:
 """
 
 
-def test_what_waits_is_taken_and_what_is_put_is_seen() -> None:
+def test_queued_items_are_taken_and_puts_are_listed_as_effects() -> None:
     assert problems(PASS_ON, CASE) == []
     assert problems(PASS_ON, CASE, everywhere=True) == []
 
 
-def test_what_is_put_somewhere_is_compared_as_the_value_that_it_is() -> None:
+def test_queue_and_table_puts_are_compared_by_key_and_value() -> None:
     steps = """
         - {id: hand, type: queue.put, queue: parcels, key: id, value: {from: "${country}"}}
         - {id: keep, type: table.put, table: seen, key: id}

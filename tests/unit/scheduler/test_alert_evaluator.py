@@ -80,7 +80,7 @@ def voters(*, down: int) -> ReadingsByNode:
     }
 
 
-def test_it_fires_after_its_duration_and_is_over_a_while_after_its_cause() -> None:
+def test_an_alert_fires_after_its_duration_and_resolves_after_a_delay() -> None:
     leader = Leader()
     for down in (0, 0, 1, 1, 1, 1, 0, 0, 0):
         leader.look(voters(down=down))
@@ -98,7 +98,7 @@ def test_a_gap_while_a_new_leader_is_elected_ends_nothing() -> None:
     assert [name for _, name, _ in leader.told] == ["QuorumAtRisk"]
 
 
-def test_a_new_leader_tells_nothing_anew_and_ends_what_is_over() -> None:
+def test_a_new_leader_does_not_fire_an_alert_again_but_resolves_it() -> None:
     first = Leader()
     for _ in range(4):
         first.look(voters(down=1))
@@ -124,7 +124,7 @@ def test_a_new_leader_ends_an_alert_about_the_past_only_when_it_saw_that_past() 
     assert [name for _, name, _ in leader.told] == ["DeadlineBreached"]
 
 
-def test_what_a_voter_saw_before_it_led_counts_at_once() -> None:
+def test_readings_from_before_a_voter_became_leader_count_at_once() -> None:
     """Changes of the leader are what ends a leadership: nobody sees many of them as leader.
 
     The next one may come before this leader has heard all the others.
@@ -157,7 +157,7 @@ def test_a_test_goes_on_until_routes_that_gather_have_sent_it() -> None:
     assert over == [*[[]] * 6, ["1"]]
 
 
-def test_a_test_is_over_after_it_was_told() -> None:
+def test_a_test_alert_resolves_after_it_was_sent() -> None:
     waiting = AlertInstance("1", "Test", "page", {}, "hello", 0)
     leader = Leader({"1": waiting})
     for _ in range(5):

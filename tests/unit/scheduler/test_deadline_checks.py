@@ -27,13 +27,13 @@ def judged(replica: Replica, time_ms: int, *, count_max: int = 9) -> list[wire.J
     return found
 
 
-def test_without_a_deadline_nothing_is_said() -> None:
+def test_a_process_without_a_deadline_yields_no_command() -> None:
     replica = Replica()
     replica.submit("e1")
     assert judged(replica, NOW_MS + DAY_MS) == []
 
 
-def test_who_goes_on_for_too_long_is_named_once_and_in_parts() -> None:
+def test_late_executions_are_reported_once_and_in_batches() -> None:
     replica = a_replica(within_ms=MINUTE_MS)
     for name in ("e1", "e2", "e3"):
         replica.submit(name, process=PROCESS)
@@ -87,7 +87,7 @@ def test_a_schedule_that_did_not_fire_in_time_never_ran() -> None:
     assert judged(replica, NOW_MS + DAY_MS) == []
 
 
-def test_what_passed_while_the_trigger_was_off_was_not_to_run() -> None:
+def test_a_firing_due_while_the_trigger_was_off_is_no_breach() -> None:
     replica = Replica()
     options = {"has_trigger": True, "deadline": wire.Deadline(within_ms=MINUTE_MS)}
     replica.deploy(PROCESS, trigger_on=True, **options)
@@ -114,7 +114,7 @@ def test_a_process_that_has_no_schedule_any_more_misses_no_time_of_it() -> None:
     assert judged(replica, NOW_MS + DAY_MS) == []
 
 
-def test_nobody_knows_of_a_time_before_a_restore_whether_it_ran() -> None:
+def test_a_firing_due_before_a_restore_is_no_breach() -> None:
     replica = Replica()
     bounds = wire.Deadline(within_ms=MINUTE_MS)
     replica.deploy(PROCESS, trigger_on=True, has_trigger=True, deadline=bounds)

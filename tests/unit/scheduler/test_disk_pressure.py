@@ -67,7 +67,7 @@ def test_a_voter_that_is_down_does_not_count() -> None:
     assert disk_pressure.admission(state, disks, SETTINGS) == (DiskPressure.PURGE_EARLY, "n1")
 
 
-def test_a_voter_that_was_not_heard_yet_says_nothing() -> None:
+def test_a_voter_without_a_disk_report_adds_no_pressure() -> None:
     state = _voters(n1=True, n2=True)
     assert disk_pressure.admission(state, {}, SETTINGS) == (DiskPressure.ROOMY, "")
 

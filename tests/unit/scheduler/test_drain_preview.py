@@ -18,14 +18,14 @@ def test_work_goes_to_the_least_loaded_others() -> None:
     assert (plan.refusal, plan.moves, plan.waits) == ("", {"n2": 2, "n3": 2}, {})
 
 
-def test_what_no_slot_is_free_for_would_wait() -> None:
+def test_an_execution_would_wait_when_no_slot_is_free() -> None:
     replica = Replica(nodes=2, slots=1)
     replica.start("e1", "n1")
     replica.start("e2", "n2")
     assert planned(replica).waits == {"a free slot": 1}
 
 
-def test_what_only_this_node_can_run_would_wait_for_the_label() -> None:
+def test_work_that_needs_a_label_of_the_drained_node_would_wait_for_it() -> None:
     replica = Replica()
     replica.register("n1", life="2", slots=4, labels={"disk": "fast"})
     replica.deploy("heavy", require={"disk": "fast"}, has_trigger=True, trigger_on=True)
@@ -81,7 +81,7 @@ def test_triggers_go_where_the_planner_would_put_them() -> None:
     assert [(move.process, move.node) for move in plan.triggers] == [("a", "n3"), ("b", "n2")]
 
 
-def test_what_only_the_zone_of_this_node_can_run_would_wait_for_that_zone() -> None:
+def test_work_that_needs_the_zone_of_the_drained_node_would_wait_for_it() -> None:
     replica = Replica()
     replica.register("n1", life="2", slots=4, zone="west")
     replica.deploy("near", zone="west")

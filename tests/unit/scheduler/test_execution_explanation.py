@@ -26,7 +26,7 @@ def a_line(kind: str, **facts: Any) -> dict[str, Any]:
         (("accepted", "truncated"), "were not recorded"),
     ],
 )
-def test_where_lines_were_purged_or_not_kept_the_answer_says_so(
+def test_a_purged_or_truncated_timeline_is_reported_as_incomplete(
     kinds: tuple[str, ...], told: str
 ) -> None:
     replica = Replica()
@@ -63,7 +63,9 @@ def test_a_worker_that_died_in_no_step_died_between_two() -> None:
         ("pending", "worker_died", True),
     ],
 )
-def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: bool) -> None:
+def test_a_repeat_is_reported_only_after_a_retry_or_a_lost_owner(
+    kind: str, reason: str, repeats: bool
+) -> None:
     """Whoever asks "twice?" would look for a second letter that nobody sent."""
     replica = Replica()
     replica.submit("e1")
@@ -82,7 +84,7 @@ def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: 
     assert [one["question"] for one in result].count("repeated") == repeats
 
 
-def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
+def test_the_actor_of_a_cancel_is_named_even_after_compensation() -> None:
     replica = Replica()
     replica.submit("e1")
     view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
@@ -99,7 +101,7 @@ def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
 
 
 @pytest.mark.parametrize("reason", WaitReason)
-def test_why_it_waits_is_told_in_words_that_are_true_while_it_does(reason: WaitReason) -> None:
+def test_every_wait_reason_is_explained_as_an_ongoing_wait(reason: WaitReason) -> None:
     result = reason_codes.explain_wait(reason)
     assert result != reason
     assert not result.endswith("came")

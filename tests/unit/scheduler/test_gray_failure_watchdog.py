@@ -67,20 +67,20 @@ def test_a_leader_with_slow_syncs_hands_over_to_the_fastest_voter() -> None:
     )
 
 
-def test_it_stays_while_all_disks_are_slow_or_nobody_can_tell() -> None:
+def test_leadership_stays_unless_only_the_disk_of_the_leader_is_known_to_be_slow() -> None:
     assert Watched().after(60, syncs(n1=400, n2=150, n3=200)) is None
     assert Watched().after(60, syncs(n1=400)) is None
     assert Watched().after(60, syncs(n1=90, n2=1, n3=1)) is None, "fast enough"
 
 
-def test_a_moment_in_which_it_was_fast_begins_the_time_anew() -> None:
+def test_a_fast_sample_restarts_the_slow_disk_timer() -> None:
     watched = Watched()
     for _ in range(5):
         assert watched.after(9, syncs(n1=250, n2=9, n3=4)) is None
         assert watched.after(1, syncs(n1=20, n2=9, n3=4)) is None
 
 
-def test_nobody_takes_over_who_does_not_follow_or_is_being_emptied() -> None:
+def test_leadership_does_not_move_to_an_unresponsive_or_draining_voter() -> None:
     watched = Watched()
     watched.replica.say(drain_node=wire.DrainNode(node="n3"))
     for _ in range(30):
@@ -89,7 +89,7 @@ def test_nobody_takes_over_who_does_not_follow_or_is_being_emptied() -> None:
         assert alone is None
 
 
-def test_a_node_where_all_stands_still_while_others_go_on_is_emptied() -> None:
+def test_a_node_is_drained_when_all_its_executions_stall_while_others_progress() -> None:
     watched = Watched()
     watched.start("n2", "a", "b", "c")
     measure = watched.after(90, busy="n3")

@@ -42,7 +42,7 @@ def test_heartbeat_puts_the_verdict_off() -> None:
     assert liveness.silent_ms(N1, now_ms=4_000) == 2_000
 
 
-def test_heartbeat_of_an_earlier_life_says_nothing() -> None:
+def test_heartbeat_of_an_earlier_incarnation_is_ignored() -> None:
     replica, liveness = Replica(nodes=1), Liveness()
     replica.register("n1", life="2", slots=1)
     liveness.track_nodes(replica.state, now_ms=0)
@@ -57,7 +57,7 @@ def test_heartbeat_heard_before_the_registration_is_known_counts() -> None:
     assert liveness.silent_ms(N1, now_ms=1_000) == 500
 
 
-def test_new_life_gets_its_own_grace() -> None:
+def test_new_incarnation_gets_its_own_grace_period() -> None:
     replica, liveness = Replica(nodes=1), Liveness()
     liveness.track_nodes(replica.state, now_ms=0)
     replica.register("n1", life="2", slots=1)

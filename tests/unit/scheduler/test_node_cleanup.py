@@ -65,7 +65,7 @@ def test_a_node_that_came_back_meanwhile_stays() -> None:
     assert replica.state.nodes[NodeId("pod")].is_up
 
 
-def test_what_is_forgotten_makes_nobody_welcome_whom_a_person_has_sent_away() -> None:
+def test_forgetting_many_short_lived_nodes_does_not_readmit_a_removed_one() -> None:
     """Of those that left a bounded number is remembered, and an autoscaler loses many pods."""
     replica = lost(labels={SHORT_LIVED_LABEL: "yes"})
     replica.say(report_node_death=wire.ReportNodeDeath(node="n2", life="1"))

@@ -62,7 +62,7 @@ def test_400_alarms_are_one_message_and_have_one_key() -> None:
     assert plan(*storm[1:]).messages[0].key != message.key
 
 
-def test_what_comes_within_the_window_goes_along() -> None:
+def test_a_notification_is_sent_when_its_grouping_window_ends() -> None:
     patient = [a_route(group_ms=2 * MINUTE_MS)]
     assert sent(plan(kept(), routes=patient)) == []
     assert sent(plan(kept(), routes=patient, now_ms=NOW_MS + MINUTE_MS)) == [("ops", ["a"])]
@@ -82,7 +82,7 @@ def test_what_comes_within_the_window_goes_along() -> None:
         ({"route": "ops", "environment": "test", "kind": "step"}, {}, False),
     ],
 )
-def test_a_route_hears_what_it_takes_or_is_named_for(
+def test_a_route_gets_notifications_that_match_it_or_name_it(
     fields: dict[str, Any], route: dict[str, Any], hears: bool
 ) -> None:
     planned = plan(kept(**fields), routes=[a_route(**route)])
@@ -90,7 +90,7 @@ def test_a_route_hears_what_it_takes_or_is_named_for(
     assert bool(planned.unrouted) is not hears
 
 
-def test_what_goes_on_is_repeated_until_somebody_acknowledges_it() -> None:
+def test_a_firing_alert_is_repeated_until_it_is_acknowledged() -> None:
     routes = [a_route(repeat_ms=MINUTE_MS)]
     assert sent(plan(kept(told="firing"), routes=routes)) == [("ops", ["a"])]
     assert sent(plan(kept(told="firing"), routes=routes, now_ms=NOW_MS - 1)) == []
@@ -99,7 +99,7 @@ def test_what_goes_on_is_repeated_until_somebody_acknowledges_it() -> None:
     assert sent(plan(kept(told="firing"))) == []
 
 
-def test_the_end_is_told_to_who_heard_of_it_and_then_it_is_done() -> None:
+def test_a_resolution_is_sent_to_notified_routes_and_then_done() -> None:
     assert sent(plan(kept(told="firing", state="resolved"))) == [("ops", ["a"])]
     assert len(plan(kept(told="resolved", state="resolved")).done) == 1
     silent = plan(kept(told="firing", state="resolved"), routes=[a_route(resolved=False)])
@@ -109,7 +109,7 @@ def test_the_end_is_told_to_who_heard_of_it_and_then_it_is_done() -> None:
     assert len(plan(kept(state="resolved", severity="ticket")).done) == 1
 
 
-def test_what_has_happened_is_told_once() -> None:
+def test_an_event_notification_is_sent_once() -> None:
     fields = {"kind": "step", "route": "ops", "environment": "prod"}
     assert sent(plan(kept(**fields))) == [("ops", ["a"])]
     planned = plan(kept(told="firing", **fields), routes=[a_route(repeat_ms=1)])
@@ -127,7 +127,7 @@ def test_a_ticket_waits_for_the_end_of_quiet_hours_and_for_the_rate_and_a_page_d
     assert sent(plan(ticket, page, slow=["prod/ops"])) == [("ops", ["t", "p"])]
 
 
-def test_what_nobody_acknowledges_escalates_to_another_route_which_hears_the_end_too() -> None:
+def test_an_unacknowledged_alert_escalates_and_both_routes_get_its_resolution() -> None:
     routes = [
         a_route(escalate_after_ms=MINUTE_MS, escalate_to="boss"),
         a_route("boss", alerts=()),
@@ -177,7 +177,7 @@ def test_a_new_alert_repeats_no_old_one_before_its_time_and_breaks_no_rate() -> 
     assert sent(plan(page, ticket, routes=routes, slow=["prod/ops"])) == []
 
 
-def test_quiet_hours_of_a_zone_that_this_machine_does_not_know_keep_nobody_from_hearing() -> None:
+def test_quiet_hours_in_an_unknown_time_zone_suppress_nothing() -> None:
     """The node that built the settings knew it; whoever leads now must not stop for it."""
     quiet = [a_route(quiet=QuietHours("00:00", "23:59", "Mars/Olympus_Mons"))]
     assert sent(plan(kept(severity="ticket"), routes=quiet)) == [("ops", ["a"])]

@@ -175,7 +175,7 @@ def test_every_node_not_chosen_has_its_reason() -> None:
     assert result == {"n1": "label disk", "n2": "label disk", "n3": "lost", "other": "more_loaded"}
 
 
-def test_told_reasons_are_bounded() -> None:
+def test_reasons_for_nodes_not_chosen_are_bounded() -> None:
     replica = Replica(nodes=6)
     replica.submit("e1")
     (item,) = planned(replica, limits=Limits(plan_nodes_not_chosen_max=2))
@@ -333,7 +333,7 @@ def test_many_that_waited_for_the_same_instant_keep_nothing_else_from_starting()
     assert assigned(commands) == [("urgent", "n1")]
 
 
-def test_what_expired_is_not_started_however_many_there_are() -> None:
+def test_expired_executions_are_not_started_however_many_there_are() -> None:
     replica = Replica(nodes=1, slots=20)
     for number in range(8):
         replica.submit(f"e{number}", expires_in_ms=10)

@@ -22,14 +22,14 @@ def test_only_processes_that_say_so_have_a_horizon_of_their_own() -> None:
     assert before_ms(replica) == LATER_MS - 5 * HOUR_MS
 
 
-def test_it_is_kept_as_long_as_keys_count_and_an_early_purge_leaves_it() -> None:
+def test_process_retention_respects_the_dedup_window_and_the_floor() -> None:
     replica = Replica()
     replica.deploy("brief", retain_ms=1, dedup_window_ms=3 * HOUR_MS)
     assert before_ms(replica) == LATER_MS - 3 * HOUR_MS
     assert before_ms(replica, floor_ms=4 * HOUR_MS) == LATER_MS - 4 * HOUR_MS
 
 
-def test_what_an_open_execution_was_told_the_end_of_is_kept() -> None:
+def test_the_result_of_a_child_is_kept_while_its_caller_is_open() -> None:
     replica = waiting()
     replica.deploy("brief", retain_ms=5 * HOUR_MS, dedup_window_ms=2 * HOUR_MS)
     assert before_ms(replica) == LATER_MS - 5 * HOUR_MS

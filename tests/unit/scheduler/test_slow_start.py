@@ -88,7 +88,7 @@ class Cluster:
         self.plan()
 
 
-def test_one_loss_bounds_nothing_and_each_more_in_a_row_halves_what_it_gets() -> None:
+def test_each_lease_loss_in_a_row_after_the_first_halves_the_assignments() -> None:
     cluster = Cluster()
     seen = []
     for _ in range(7):
@@ -162,7 +162,7 @@ def test_quiet_time_lets_all_in_again_and_then_one_loss_is_the_first() -> None:
     assert cluster.room == SLOTS
 
 
-def test_why_tells_what_is_waited_for() -> None:
+def test_why_names_slow_start_as_the_reason_for_waiting() -> None:
     cluster = Cluster()
     for _ in range(5):
         cluster.lose_lease()
@@ -177,7 +177,7 @@ def test_why_tells_what_is_waited_for() -> None:
     assert "lost its lease several times in a row" in answer["text"]
 
 
-def test_where_processors_are_scarce_work_ends_instead_of_moving() -> None:
+def test_slow_start_lets_work_finish_when_cpu_is_scarce() -> None:
     before, after = Overload(None), Overload(SlowStart())
     for cluster in (before, after):
         cluster.run(300, processor=0.1)

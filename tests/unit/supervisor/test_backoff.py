@@ -10,7 +10,7 @@ def test_pause_doubles_while_a_child_dies_young_and_is_bounded() -> None:
     assert pauses[-2:] == [5.0, 5.0]
 
 
-def test_long_life_makes_the_next_pause_short_again() -> None:
+def test_long_run_resets_the_delay() -> None:
     backoff = Backoff()
     for _ in range(5):
         backoff.next_delay(0.5)

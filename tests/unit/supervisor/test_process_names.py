@@ -34,7 +34,7 @@ def test_the_supervisor_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
     assert became.value.args == (["-m", "molecule.serve", "n2", "/srv/molecule/n2/data"],)
 
 
-def test_memory_of_large_documents_is_given_back_unless_somebody_knows_better(
+def test_the_mmap_threshold_is_lowered_unless_the_environment_sets_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     name = "MALLOC_MMAP_THRESHOLD_"

@@ -5,7 +5,7 @@ from pathlib import Path
 from molecule.telemetry.cpu_wait import CpuWaitCounter
 
 
-def test_it_is_the_second_number_that_the_kernel_tells(tmp_path: Path) -> None:
+def test_wait_time_is_the_second_field_of_schedstat(tmp_path: Path) -> None:
     result = tmp_path / "schedstat"
     result.write_text("953962000 7249896000 2\n")
     wait = CpuWaitCounter(result)
@@ -14,7 +14,7 @@ def test_it_is_the_second_number_that_the_kernel_tells(tmp_path: Path) -> None:
     assert wait.us() == 7_249_999
 
 
-def test_nobody_waited_where_the_kernel_does_not_tell(tmp_path: Path) -> None:
+def test_wait_time_is_zero_without_schedstat(tmp_path: Path) -> None:
     assert CpuWaitCounter(tmp_path / "nothing").us() == 0
     result = tmp_path / "schedstat"
     result.write_text("\n")

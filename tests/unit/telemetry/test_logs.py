@@ -164,7 +164,7 @@ def test_each_of_many_floods_is_in_the_counts(written: Callable[[], str]) -> Non
     assert (result[0]["of"], result[-1]["of"]) == ("molecule.node m40", "others")
 
 
-def test_what_others_wrote_makes_no_line_of_its_own(written: Callable[[], str]) -> None:
+def test_untrusted_text_cannot_forge_a_log_line(written: Callable[[], str]) -> None:
     logs.configure(node="n1", role="worker", level="info", form="text")
     forged = "no\n2026-01-01T00:00:00Z critical disk_lost \x1b[2J Ä\u2028"
     structlog.get_logger().info("answered", text=forged)

@@ -137,7 +137,7 @@ def test_metrics_name_the_trace_that_others_record() -> None:
     assert otlp.trace_id_resolver(a_config(), {})("e1", "") == ""
 
 
-def test_what_ended_without_a_worker_has_its_span_in_the_trace_of_its_caller() -> None:
+def test_an_execution_that_ended_unassigned_has_a_span_in_the_trace_of_its_caller() -> None:
     taken: list[Span] = []
 
     def export(batch: Sequence[Span]) -> bool:

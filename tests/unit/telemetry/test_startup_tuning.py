@@ -46,7 +46,7 @@ def test_components_are_found_without_the_libraries_of_their_targets() -> None:
     assert loaded(code, *dear) == ""
 
 
-def test_a_gateway_builds_no_answer_that_nobody_reads_about() -> None:
+def test_building_the_app_does_not_compile_documentation_only_models() -> None:
     code = (
         "import molecule.api.application as application; from molecule.config import Limits; "
         "from molecule.api.schemas.responses import Execution; application.build(None, Limits()); "

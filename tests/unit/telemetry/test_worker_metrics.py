@@ -87,7 +87,7 @@ def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMet
     assert b"tomorrow" not in metrics.render()
 
 
-def test_a_trace_stands_at_the_bucket_of_its_value(metrics: NodeMetrics) -> None:
+def test_an_exemplar_is_attached_to_the_bucket_of_its_value(metrics: NodeMetrics) -> None:
     tally = MetricBuffer()
     tally.observe(
         worker_metric_definitions.STEP_DURATION, "orders", "map", value=0.02, trace="4bf92f"
@@ -144,7 +144,7 @@ def test_a_gauge_that_went_while_the_session_broke_is_not_shown_for_ever(
     assert figure(metrics.registry, "connection_pool", **desk) is None
 
 
-def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeMetrics) -> None:
+def test_reachability_comes_from_the_most_recent_worker_report(metrics: NodeMetrics) -> None:
     """A worker that met it while it was down, and has nothing for it since, proves nothing."""
     desk = {"environment": "prod", "connection": "desk", "node": "n1"}
     now_s = 1_000.0

@@ -25,13 +25,13 @@ def vault(tmp_path: Path, *keys: int) -> Vault:
     return Vault(f"file:{place}", node="n1")
 
 
-def test_who_has_the_master_key_opens_it_and_the_envelope_tells_nothing(tmp_path: Path) -> None:
+def test_the_master_key_decrypts_an_envelope_that_hides_its_value(tmp_path: Path) -> None:
     sealed = vault(tmp_path, 1).seal(VALUE, **ABOUT)  # type: ignore[arg-type]
     assert VALUE.encode() not in sealed.SerializeToString()
     assert vault(tmp_path, 2, 1).unseal(sealed, **ABOUT) == VALUE  # type: ignore[arg-type]
 
 
-def test_the_same_value_is_never_sealed_the_same(tmp_path: Path) -> None:
+def test_the_same_value_never_encrypts_the_same_way(tmp_path: Path) -> None:
     known = vault(tmp_path, 1)
     first, second = (known.seal(VALUE, **ABOUT) for _ in range(2))  # type: ignore[arg-type]
     assert first.value != second.value
@@ -52,7 +52,9 @@ def test_an_envelope_opens_for_nothing_else(tmp_path: Path, changed: dict[str, o
 @pytest.mark.parametrize(
     "spoil", [lambda b: b[:-1], lambda b: b[:5], lambda b: b"", lambda b: b"x" + b[1:]]
 )
-def test_what_was_cut_or_changed_does_not_open(tmp_path: Path, field: str, spoil: object) -> None:
+def test_a_truncated_or_altered_envelope_cannot_be_decrypted(
+    tmp_path: Path, field: str, spoil: object
+) -> None:
     known = vault(tmp_path, 1)
     sealed = known.seal(VALUE, **ABOUT)  # type: ignore[arg-type]
     setattr(sealed, field, spoil(getattr(sealed, field)))  # type: ignore[operator]

@@ -81,7 +81,7 @@ async def test_an_agent_can_be_ended_while_it_gives_a_session_up(
     assert running.cancelled()
 
 
-async def test_what_a_leader_says_was_set_of_its_time_is_known_to_the_next_one(
+async def test_the_next_leader_knows_the_clock_adjustment_reported_in_heartbeats(
     agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     beats: asyncio.Queue[p.Heartbeat] = asyncio.Queue()

@@ -75,7 +75,7 @@ def purge_something(voter: Voter) -> None:
     assert isinstance(voter.replica.say(purge_ended=purge), Applied)
 
 
-async def test_what_came_behind_a_backup_comes_back_with_it(tmp_path: Path) -> None:
+async def test_entries_archived_after_a_backup_are_restored_with_it(tmp_path: Path) -> None:
     voter = a_voter(tmp_path)
     async with voter.backups() as backups:
         file = await backed_up(voter, backups)
@@ -149,7 +149,7 @@ async def test_the_next_voter_goes_on_when_the_first_one_does_not(tmp_path: Path
         await archived(voter)
 
 
-async def test_a_voter_that_is_cut_off_does_not_fill_the_place(
+async def test_a_partitioned_voter_writes_no_segments(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Nobody hears what it brought, so it would bring the same again and again."""
@@ -226,7 +226,7 @@ async def test_behind_a_gap_nothing_is_safe_before_the_next_backup(
         assert backups.archive.through_ms() == made_at_ms
 
 
-async def test_the_word_of_how_far_the_archive_goes_makes_no_piece_due(tmp_path: Path) -> None:
+async def test_recording_the_archive_position_makes_no_new_segment_due(tmp_path: Path) -> None:
     voter = a_voter(tmp_path)
     async with voter.backups() as backups:
         await backed_up(voter, backups)
@@ -236,7 +236,7 @@ async def test_the_word_of_how_far_the_archive_goes_makes_no_piece_due(tmp_path:
         assert await archived(voter) == known
 
 
-async def test_a_place_that_cannot_be_written_is_told_and_tried_again(tmp_path: Path) -> None:
+async def test_a_failed_segment_write_is_counted_and_retried(tmp_path: Path) -> None:
     voter = a_voter(tmp_path)
     async with voter.backups() as backups:
         await backed_up(voter, backups)
@@ -279,7 +279,7 @@ async def test_the_log_goes_with_the_oldest_backup(tmp_path: Path) -> None:
         ("20260101T105900Z", 0, 900, True),  # of a generation before
     ],
 )
-def test_which_pieces_no_backup_needs(
+def test_a_segment_is_obsolete_only_when_the_oldest_backup_covers_it(
     at: str, generation: int, index: int, is_behind: bool
 ) -> None:
     piece = SegmentName("test", at, generation, 50, index)
@@ -300,7 +300,7 @@ async def test_a_node_that_begins_keeps_the_log_before_it_saves_anything(
         assert voter.replica.archive_buffer.segments_needed_above(known + 100) == known
 
 
-async def test_what_a_killed_node_left_half_written_goes_with_the_next_backup(
+async def test_the_next_backup_deletes_old_unfinished_files(
     tmp_path: Path,
 ) -> None:
     voter = a_voter(tmp_path)

@@ -22,7 +22,7 @@ def settings(tmp_path: Path) -> BackupSettings:
     return BackupSettings(to=str(tmp_path / "to"), every_ms=60_000, keep=2)
 
 
-async def test_one_that_cannot_be_proved_is_not_left_where_the_next_one_goes(
+async def test_a_backup_that_fails_verification_is_deleted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is made again a minute later, so a night of them would fill any place."""
@@ -68,7 +68,7 @@ async def test_a_node_that_ends_does_not_wait_for_the_proof_of_a_large_one(
         given_in.set()
 
 
-async def test_one_that_no_leader_counts_is_not_left_there(
+async def test_a_backup_that_no_leader_records_is_deleted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A voter that is cut off cannot know that the others have made it."""

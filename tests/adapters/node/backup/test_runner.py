@@ -35,7 +35,7 @@ async def test_a_backup_can_be_restored_and_is_remembered_and_counted(tmp_path: 
     assert voter.metric("molecule_backup_last_verified_timestamp_seconds") > 0
 
 
-async def test_what_was_accepted_before_somebody_asked_is_in_the_backup(tmp_path: Path) -> None:
+async def test_a_backup_contains_everything_accepted_before_the_request(tmp_path: Path) -> None:
     voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
     async with voter.backups() as backups:
         voter.replica.submit("e2")
@@ -45,7 +45,7 @@ async def test_what_was_accepted_before_somebody_asked_is_in_the_backup(tmp_path
     assert result["executions"] == {"PENDING": 2}
 
 
-async def test_what_is_purged_while_it_is_made_is_in_it(
+async def test_a_document_collected_during_a_backup_is_still_in_the_backup(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """To write a large state to a slow place takes longer than two rounds of the collection."""
@@ -85,7 +85,7 @@ async def test_only_the_newest_of_this_cluster_are_kept(tmp_path: Path) -> None:
     assert left == {*others, old[-1], voter.replica.state.backup.name}
 
 
-async def test_the_newest_is_kept_also_when_its_node_lives_in_the_past(
+async def test_the_newest_backup_is_kept_when_the_clock_of_its_node_is_behind(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A machine that has just started may not have asked for the time yet."""
@@ -110,7 +110,7 @@ async def test_a_backup_that_fails_is_told_counted_and_leaves_nothing(tmp_path: 
     assert not voter.replica.state.backup.name
 
 
-async def test_a_fault_of_the_place_ends_no_voter(
+async def test_an_unexpected_destination_error_does_not_stop_the_voter(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next voter would try it, and end as well."""
@@ -155,7 +155,9 @@ async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
         assert voter.replica.state.backup.name
 
 
-async def test_without_a_place_it_is_refused_with_what_to_do(tmp_path: Path) -> None:
+async def test_a_backup_without_a_destination_is_refused_and_names_the_setting(
+    tmp_path: Path,
+) -> None:
     async with Voter(None, tmp_path).backups() as backups:
         with pytest.raises(Conflict, match="has no `backup` setting"):
             await backups.request_backup(within_s=120)

@@ -126,7 +126,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
     return Site(tmp_path)
 
 
-async def test_what_is_due_is_renewed_by_a_node_that_has_the_key(site: Site) -> None:
+async def test_due_certificates_are_renewed_by_a_node_that_has_the_ca_key(site: Site) -> None:
     n1, n2 = site.node("n1", FRESH, has_key=True), site.node("n2", DUE)
     before, key = n2.held(), Path(n2.config.tls.key).read_bytes()
     async with answering(n1) as address:
@@ -202,7 +202,9 @@ async def test_without_a_key_anywhere_the_reason_is_told_and_the_old_one_stays(s
     await n2.channels.close()
 
 
-async def test_nothing_is_said_any_more_of_what_somebody_else_renewed(site: Site) -> None:
+async def test_a_renewal_problem_clears_when_the_certificate_is_renewed_externally(
+    site: Site,
+) -> None:
     n2 = site.node("n2", DUE)
     await n2.manager.check()
     assert "could not be renewed" in n2.manager.view()["problem"]
@@ -231,7 +233,7 @@ async def test_nodes_follow_a_change_of_authority_step_by_step(site: Site) -> No
     await n2.channels.close()
 
 
-async def test_expired_certificates_are_told_with_a_command_and_new_files_mend_it(
+async def test_expired_certificates_are_reported_with_a_command_until_new_files_appear(
     site: Site,
 ) -> None:
     n1 = site.node("n1", OVER)
@@ -297,7 +299,7 @@ async def test_a_node_renews_in_nobody_elses_name(site: Site) -> None:
     await n2.channels.close()
 
 
-async def test_what_a_voter_signs_for_somebody_else_replaces_no_file(
+async def test_a_renewed_certificate_for_another_node_replaces_no_file(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Else the node would not start again."""

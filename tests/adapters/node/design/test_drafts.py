@@ -80,7 +80,7 @@ async def deployments(api):
     return {item["process"]: item for item in (await api("GET processes?environment=dev"))["items"]}
 
 
-async def test_one_process_is_deployed_without_rights_for_the_others(api):
+async def test_a_single_process_is_deployed_without_rights_for_the_others(api):
     versions = await api.site.apply()
     settings = api.node.state.environments["dev"]
     author, edited = user("designer", "dev", "greet"), GREET.replace("Hello", "Hi")

@@ -53,7 +53,7 @@ async def test_order_needs_its_version_and_its_environment(
     assert await packages(node).needed_by(order) == NEEDED
 
 
-async def test_question_at_the_door_is_stamped_with_the_settings_of_now(node: OneNode) -> None:
+async def test_an_admission_request_carries_the_current_settings_digest(node: OneNode) -> None:
     door = w.EvaluateDoor(process="orders", version="v1", environment=ENVIRONMENT)
     order = w.ToWorker(request=w.WorkerRequest(door=door))
     assert await packages(node).needed_by(order) == NEEDED
@@ -92,12 +92,12 @@ async def test_version_that_is_not_here_yet_is_not_found(node: OneNode) -> None:
         await packages(node).needed_by(w.ToWorker(run=run))
 
 
-async def test_what_names_no_version_needs_nothing(node: OneNode) -> None:
+async def test_an_order_without_a_version_needs_no_package(node: OneNode) -> None:
     stop = w.ToWorker(stop=w.StopExecution(execution="e1"))
     assert await packages(node).needed_by(stop) == []
 
 
-async def test_what_is_damaged_on_this_disk_is_asked_of_the_other_voters(
+async def test_a_damaged_package_is_fetched_from_other_voters(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Else each execution of the process that is given to this node waits for ever."""
@@ -117,7 +117,7 @@ async def test_what_is_damaged_on_this_disk_is_asked_of_the_other_voters(
     assert asked == ["version/orders/v1", f"environment/{ENVIRONMENT}"]
 
 
-async def test_who_has_nobody_else_to_ask_is_told_what_is_damaged() -> None:
+async def test_the_damage_is_reported_when_no_other_voter_can_supply_the_package() -> None:
     async def damaged(owner: str, _slot: str) -> bytes:
         raise DamagedData(f"a row of {owner} is not what was written")
 

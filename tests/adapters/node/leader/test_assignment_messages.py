@@ -37,7 +37,7 @@ async def test_first_delivery_carries_the_input_and_where_to_run_it(node: OneNod
     )
 
 
-async def test_a_later_owner_hears_whether_the_last_one_was_lost(node: OneNode) -> None:
+async def test_an_assignment_may_repeat_effects_when_the_previous_owner_died(node: OneNode) -> None:
     """Else it would take what that one did behind its last checkpoint for something new."""
     token = await node.start("e1")
     assert not (await message(node)).may_repeat
@@ -66,7 +66,7 @@ async def test_delivery_after_a_checkpoint_carries_its_position(node: OneNode) -
     assert (run.sequence, run.position) == (1, b"here")
 
 
-async def test_delivery_tells_the_effects_that_nobody_confirmed(node: OneNode) -> None:
+async def test_an_assignment_includes_the_open_intents(node: OneNode) -> None:
     token = await node.start("e1")
     intent = c.Intent(
         effect_key="k",
@@ -99,7 +99,7 @@ async def test_deadline_that_has_passed_leaves_one_millisecond_not_none(node: On
     assert (await message(node)).deadline_in_ms == 1
 
 
-async def test_who_has_a_worker_of_its_own_from_the_first_attempt_on_is_told(node: OneNode) -> None:
+async def test_an_isolated_process_runs_alone_from_its_first_attempt(node: OneNode) -> None:
     await node.deploy("apart", isolation="process")
     await node.start("e1", process="apart")
     run = await message(node)

@@ -15,7 +15,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import WITHIN_S, OneNode
 
 
-async def test_the_leader_tells_who_is_late_and_its_process_shows_it(node: OneNode) -> None:
+async def test_a_deadline_breach_is_counted_once_and_shown_on_its_process(node: OneNode) -> None:
     metrics = NodeMetrics(software="1", limits=Limits())
     NodeMetricsCollector(
         replica=node.replica,

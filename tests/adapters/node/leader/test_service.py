@@ -325,7 +325,9 @@ async def test_assignment_is_delivered_to_the_session_of_its_node(node: OneNode)
     assert (run.execution, run.token) == ("e1", token)
 
 
-async def test_the_next_life_is_not_given_what_was_assigned_to_the_last(node: OneNode) -> None:
+async def test_a_restarted_node_does_not_get_the_assignments_of_its_previous_run(
+    node: OneNode,
+) -> None:
     leader, agent = a_leader(node), Agent(make_heartbeat(life="2"))
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())

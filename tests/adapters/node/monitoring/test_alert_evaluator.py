@@ -69,7 +69,7 @@ def gap() -> None:
     raise Unavailable("the route is down")
 
 
-async def test_what_another_voter_measures_is_told_once_and_so_is_its_end(node: OneNode) -> None:
+async def test_an_alert_measured_by_another_voter_fires_and_resolves_once(node: OneNode) -> None:
     leader, other = Voter(node, "n1", leads=True), Voter(node, "n2", leads=False)
     other.metrics.conservation_gap.set(2)
     await leader.look(other, times=20)
@@ -102,7 +102,7 @@ async def test_a_voter_that_is_gone_is_not_judged_by_its_last_words(node: OneNod
     assert leader.heard("ConservationGap") == []
 
 
-async def test_the_next_leader_tells_only_what_nobody_was_told(node: OneNode) -> None:
+async def test_a_new_leader_sends_only_alerts_that_were_not_yet_sent(node: OneNode) -> None:
     first, second = Voter(node, "n1", leads=True), Voter(node, "n2", leads=False)
     for voter in (first, second):
         voter.metrics.conservation_gap.set(2)
@@ -139,7 +139,7 @@ async def test_a_node_that_has_just_started_is_not_behind_with_its_snapshot(node
     assert leader.heard("SnapshotStale") == []
 
 
-async def test_what_has_no_room_writes_nothing_into_the_log_again_and_again(
+async def test_an_alert_over_the_firing_limit_writes_nothing_to_the_log(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     leader = Voter(node, "n1", leads=True)
@@ -161,7 +161,9 @@ async def test_an_older_cluster_keeps_no_alerts(node: OneNode) -> None:
     assert node.state.alerts.fired == {}
 
 
-async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFixture) -> None:
+async def test_a_silenced_or_acknowledged_alert_is_listed_but_not_sent(
+    gateway: GatewayFixture,
+) -> None:
     node = gateway.node
     leader = Voter(node, "n1", leads=True)
     silence = await gateway.act("alert_silence", "*", for_ms=600_000, reason="we move")
@@ -192,7 +194,7 @@ async def test_a_test_goes_the_whole_way(gateway: GatewayFixture) -> None:
         await gateway.act("alert_acknowledge", tried["id"])
 
 
-async def test_what_is_not_there_is_named(gateway: GatewayFixture) -> None:
+async def test_invalid_silences_and_acknowledgements_are_refused(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="valid names"):
         await gateway.act("alert_silence", "NoLeade", for_ms=1)
     with pytest.raises(NotFound):
@@ -224,7 +226,7 @@ async def test_a_silence_that_was_ended_by_a_try_without_an_answer_is_ended(
     assert tries == 2
 
 
-async def test_nobody_waits_while_alerts_are_looked_for(
+async def test_alerts_are_evaluated_off_the_event_loop(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Where there are hundreds of processes it takes as long as an election waits."""
@@ -244,7 +246,7 @@ async def test_nobody_waits_while_alerts_are_looked_for(
     assert threading.current_thread() not in threads
 
 
-async def test_what_a_newer_voter_tells_ends_no_leader(
+async def test_an_unknown_label_from_a_newer_voter_does_not_stop_the_evaluator(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It counts voters of a kind that this software does not know."""

@@ -115,7 +115,9 @@ async def test_an_execution_is_counted_from_its_acceptance_to_its_end(watched: W
     assert watched.figure("reassignments_total", reason="wait") is None
 
 
-async def test_a_worker_hears_of_the_end_of_what_no_worker_had(watched: Watched) -> None:
+async def test_a_worker_is_notified_when_a_traced_execution_ends_unassigned(
+    watched: Watched,
+) -> None:
     node, came = watched.node, trace_context.execution_context("caller")
     watched.metrics.trace_of = lambda _execution, came: came[3:35]
     token = await node.start("e1", trace=came.packed)
@@ -152,7 +154,9 @@ async def test_a_lost_node_tells_how_long_its_work_stood_still(watched: Watched)
     assert watched.figure("raft_stale_words_rejected_total") == 1
 
 
-async def test_what_goes_on_and_waits_before_a_gate_was_one_failover(watched: Watched) -> None:
+async def test_reassignment_after_a_later_wait_is_not_counted_as_a_second_failover(
+    watched: Watched,
+) -> None:
     node = watched.node
     await node.start("e1")
     await watched.dies("n1", life="2", silent_ms=3 * S)
@@ -176,7 +180,7 @@ async def test_what_goes_on_and_waits_before_a_gate_was_one_failover(watched: Wa
     assert watched.figure("failover_seconds_sum") == 3
 
 
-async def test_what_waits_for_time_or_people_is_shown_with_its_age(watched: Watched) -> None:
+async def test_waits_doubts_and_queues_are_measured_with_their_age(watched: Watched) -> None:
     node = watched.node
     token = await node.start("e1")
     wait = c.EndAttempt(execution="e1", token=token, state="WAITING", wait_ms=S, reason="timer")
@@ -353,7 +357,7 @@ async def test_gates_of_connections_are_measured(watched: Watched) -> None:
     assert watched.figure("connection_breaker_state", **desk) is None
 
 
-async def test_how_late_the_loop_comes_is_measured_all_the_time(watched: Watched) -> None:
+async def test_event_loop_lag_is_measured_continuously(watched: Watched) -> None:
     running = asyncio.create_task(watched.measures.run())
 
     async def has_looked() -> bool | None:

@@ -48,7 +48,7 @@ async def test_items_come_in_pages_with_who_has_them(replica: Replica) -> None:
     assert len(listed["items"]) == 2
 
 
-async def test_what_is_not_there_is_told(replica: Replica) -> None:
+async def test_an_unknown_queue_or_invalid_cursor_is_refused(replica: Replica) -> None:
     reads = QueueQueries(state=lambda: replica.state, page_size_max=100)
     with pytest.raises(
         NotFound, match="queue letters in environment test is empty or does not exist"

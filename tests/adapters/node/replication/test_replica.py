@@ -48,7 +48,7 @@ async def test_waiter_sleeps_through_moves_and_wakes_when_a_person_is_needed(
         assert await parked == SettledExecution(ExecutionState.IN_DOUBT)
 
 
-async def test_waiters_are_bounded_and_give_their_place_back(tmp_path: Path) -> None:
+async def test_waiters_are_bounded_and_release_their_slot(tmp_path: Path) -> None:
     async with one_node(tmp_path, Limits(waiters_max=1)) as node:
         with (
             node.replica.waiter("e1"),

@@ -256,7 +256,7 @@ async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: Retent
         (3, False, "submissions_refused_percent"),
     ],
 )
-async def test_the_door_refuses_by_the_fullest_voter(
+async def test_admission_is_refused_by_the_disk_level_of_the_fullest_voter(
     retention: RetentionFixture, level: int, has_documents: bool, limit: str
 ) -> None:
     retention.heard = (level, "n3")
@@ -267,7 +267,7 @@ async def test_the_door_refuses_by_the_fullest_voter(
 
 
 @pytest.mark.parametrize(("level", "has_documents"), [(0, True), (1, True), (2, False)])
-async def test_the_door_lets_in_what_there_is_room_for(
+async def test_a_submission_is_admitted_while_the_disk_has_room_for_it(
     retention: RetentionFixture, level: int, has_documents: bool
 ) -> None:
     retention.heard = (level, "n3")

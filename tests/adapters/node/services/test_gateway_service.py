@@ -22,7 +22,7 @@ from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 
 
-async def test_what_another_node_accepted_a_moment_ago_is_found(gateway: GatewayFixture) -> None:
+async def test_an_execution_just_accepted_by_another_node_is_found(gateway: GatewayFixture) -> None:
     gateway.behind.append("e1")
     assert (await gateway.read("execution", "e1"))["state"] == "PENDING"
 
@@ -50,7 +50,7 @@ async def test_a_cursor_that_no_page_gave_is_the_fault_of_who_asks(
         await gateway.read("timeline", "e1", cursor=cursor)
 
 
-async def test_what_nobody_accepted_is_not_found_behind_everything_committed(
+async def test_an_unknown_execution_is_not_found_only_after_catching_up(
     gateway: GatewayFixture,
 ) -> None:
     with pytest.raises(NotFound, match="e9"):
@@ -58,7 +58,7 @@ async def test_what_nobody_accepted_is_not_found_behind_everything_committed(
     assert gateway.caught_up == 1
 
 
-async def test_what_is_here_is_read_without_asking_the_leader(gateway: GatewayFixture) -> None:
+async def test_a_local_execution_is_read_without_asking_the_leader(gateway: GatewayFixture) -> None:
     await gateway.node.submit("e1")
     await gateway.read("execution", "e1")
     assert gateway.caught_up == 0
@@ -125,7 +125,7 @@ async def test_cancelling_answers_with_the_execution_as_it_is_now(gateway: Gatew
     assert answer["state"] == "CANCELLED"
 
 
-async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: GatewayFixture) -> None:
+async def test_drain_and_undrain_record_their_actor_and_reason(gateway: GatewayFixture) -> None:
     await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.act("drain", "n1", reason="new disk")
     await gateway.act("undrain", "n1", reason="it is in")
@@ -136,7 +136,9 @@ async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: Gatewa
     ]
 
 
-async def test_draining_a_node_tells_what_it_still_holds(gateway: GatewayFixture) -> None:
+async def test_draining_a_node_reports_how_many_executions_it_still_holds(
+    gateway: GatewayFixture,
+) -> None:
     await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.node.start("e1")
     result = await gateway.act("drain", "n1", timeout_ms=5_000)
@@ -233,7 +235,9 @@ async def test_a_part_that_may_be_accepted_by_now_is_not_refused_for_certain(
         await gateway.service.submit(request, 60.0)
 
 
-async def test_what_only_waits_is_told_without_an_error(gateway: GatewayFixture) -> None:
+async def test_a_submission_to_a_paused_process_is_pending_without_an_error(
+    gateway: GatewayFixture,
+) -> None:
     await gateway.service.act(acts("pause", "orders", reason="a fault there"))
     request = d.SubmitRequest(
         credentials=ADMIN,
@@ -275,7 +279,7 @@ async def test_pausing_what_is_not_deployed_names_it(gateway: GatewayFixture) ->
         await gateway.service.act(acts("pause", "nothing"))
 
 
-async def test_what_another_node_deployed_a_moment_ago_can_be_paused(
+async def test_a_process_just_deployed_through_another_node_can_be_paused(
     gateway: GatewayFixture,
 ) -> None:
     gateway.deployed_behind.append("ledger")

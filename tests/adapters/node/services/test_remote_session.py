@@ -30,7 +30,7 @@ class Leader:
             self.heard.put_nowait(message)
 
 
-async def test_what_is_said_at_the_same_time_breaks_no_session(tmp_path: Path) -> None:
+async def test_concurrent_sends_arrive_in_order_on_one_session(tmp_path: Path) -> None:
     tmp_path.chmod(0o700)
     leader = Leader()
     server = await start_grpc_server(tmp_path / "node.sock", add_PeerServicer_to_server, leader)

@@ -25,7 +25,9 @@ def ask(token: int, process: str = "prices", **fields: object) -> w.DispatchAsk:
     return asked
 
 
-async def test_it_is_submitted_with_keys_like_any_other_and_once(node: OneNode) -> None:
+async def test_a_dispatched_execution_gets_its_concurrency_key_and_starts_once(
+    node: OneNode,
+) -> None:
     await node.deploy("prices", keyed=True, concurrency_limit=1)
     token = await node.start("e1")
     stamp = w.WorkerReply(stamps=[w.DoorStamp(concurrency_key="plane")])
@@ -50,7 +52,7 @@ async def test_another_document_for_the_same_effect_starts_nothing(node: OneNode
     assert (await make_dispatcher(node).start(asked)).value == first.value
 
 
-async def test_what_cannot_be_started_is_told_with_its_reason(node: OneNode) -> None:
+async def test_a_refused_dispatch_returns_its_error_code(node: OneNode) -> None:
     await node.deploy("reads", durability="volatile")
     token = await node.start("e1")
     result = await make_dispatcher(node).start(ask(token, "nowhere"))
@@ -64,7 +66,7 @@ async def test_what_cannot_be_started_is_told_with_its_reason(node: OneNode) -> 
     assert (result.code, result.current) == ("stale_sequence", 0)
 
 
-async def test_what_passes_by_itself_is_to_be_asked_again(node: OneNode) -> None:
+async def test_a_transient_dispatch_failure_is_raised_for_a_retry(node: OneNode) -> None:
     await node.deploy("prices", keyed=True)
     token = await node.start("e1")
     node.replies = [w.WorkerReply(code="unavailable", message="no worker yet")]

@@ -106,7 +106,9 @@ def admit(listener: str = "POST /o/{id}") -> d.ActRequest:
     )
 
 
-async def test_who_has_the_key_of_a_listener_submits_in_its_name(gateway: GatewayFixture) -> None:
+async def test_a_caller_with_the_listener_key_submits_as_the_trigger(
+    gateway: GatewayFixture,
+) -> None:
     await listen(gateway, auth="hmac")
     gateway.node.replies = [w.WorkerReply()]
     await gateway.service.act(admit())
@@ -121,7 +123,7 @@ async def test_who_has_the_key_of_a_listener_submits_in_its_name(gateway: Gatewa
 
 
 @pytest.mark.parametrize("bearer", ["", TOKEN])
-async def test_who_was_not_asked_for_the_key_is_refused(
+async def test_a_submission_that_skipped_the_key_check_is_refused(
     gateway: GatewayFixture, bearer: str
 ) -> None:
     await listen(gateway, auth="hmac")
@@ -137,7 +139,7 @@ async def test_who_was_not_asked_for_the_key_is_refused(
         ("invalid_config", MoleculeError, "its key cannot be read"),
     ],
 )
-async def test_who_has_no_key_hears_so_and_nothing_of_what_is_wrong_inside(
+async def test_a_failed_key_check_hides_internal_errors_from_the_caller(
     gateway: GatewayFixture, code: str, error: type[MoleculeError], told: str
 ) -> None:
     await listen(gateway, auth="basic")

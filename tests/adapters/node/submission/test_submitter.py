@@ -289,7 +289,9 @@ def test_execution_ids_sort_by_time_and_never_repeat() -> None:
     assert len({submitter.new_execution_id(1_000) for _ in range(100)}) == 100
 
 
-async def test_what_overlaps_is_refused_with_the_name_of_the_running_one(node: OneNode) -> None:
+async def test_an_overlapping_submission_is_refused_with_the_id_of_the_running_execution(
+    node: OneNode,
+) -> None:
     await node.deploy("poll", overlap="skip")
     (first,) = await submitted(node, a_request("k1", process="poll"))
     (second,) = await submitted(node, a_request("k2", process="poll"))

@@ -138,7 +138,7 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
         made.processing.close()
 
 
-async def test_what_only_reads_is_asked_and_everything_else_is_listed(node: Node) -> None:
+async def test_a_dry_run_performs_reads_and_only_lists_effects(node: Node) -> None:
     result = await node.run({"n": 1})
     assert (node.target.reads, node.target.received) == (1, [])
     assert result["state"] == "COMPLETED"
@@ -168,7 +168,7 @@ async def test_the_log_has_a_record_of_it_and_nothing_else(node: Node) -> None:
     assert "this execution was a dry run" in why["answers"][0]["text"]
 
 
-async def test_its_tables_are_copies_that_begin_as_the_real_ones(node: Node) -> None:
+async def test_a_dry_run_works_on_copies_of_the_real_tables(node: Node) -> None:
     await node.gateway.act("table_put", "test/stock/A1", value={"left": 5}, unique={"ean": "9"})
     node.process = a_process("""
 steps:
@@ -285,7 +285,7 @@ async def test_a_connection_that_cannot_be_opened_fails_as_in_an_execution_and_t
         assert found["code"] == code
 
 
-async def test_a_worker_without_a_lease_asks_nobody_and_lives_on(node: Node) -> None:
+async def test_a_dry_run_without_a_lease_is_refused_before_any_request(node: Node) -> None:
     node.lease.is_over = True
     with pytest.raises(Unavailable, match="lease"):
         await node.run({"n": 1})

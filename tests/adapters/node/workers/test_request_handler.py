@@ -175,7 +175,7 @@ async def test_a_receiver_that_does_not_answer_holds_no_other_one_up(
     assert (result.number, result.told.delivered) == (1, True)
 
 
-async def test_word_that_ends_an_execution_frees_its_place(
+async def test_a_command_that_ends_an_execution_frees_its_slot(
     node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
@@ -185,7 +185,7 @@ async def test_word_that_ends_an_execution_frees_its_place(
     assert not agent.core.holds("e1", token)
 
 
-async def test_late_word_is_refused_by_the_state_and_frees_its_place(
+async def test_a_stale_write_is_refused_and_frees_its_slot(
     node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
@@ -196,7 +196,7 @@ async def test_late_word_is_refused_by_the_state_and_frees_its_place(
     assert node.state.executions[ExecutionId("e1")].state is ExecutionState.ASSIGNED
 
 
-async def test_word_that_is_refused_for_another_reason_keeps_its_place(
+async def test_a_command_refused_for_another_reason_keeps_its_slot(
     node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
@@ -226,7 +226,7 @@ async def test_document_of_an_execution_that_is_not_held_is_refused(
     assert (await handler.document_get(get)).content == b"large"
 
 
-async def test_who_is_not_held_any_more_need_not_tell_its_call_again(
+async def test_a_call_report_for_an_execution_no_longer_held_fails_with_stale_token(
     node: OneNode, agent: Agent, handler: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def nobody_leads(*_: object, **__: object) -> None:
@@ -373,7 +373,7 @@ async def test_triggers_bring_nothing_new_while_a_disk_is_full(
     assert [outcome.code for outcome in answer.outcomes] == ["stale_token"]
 
 
-async def test_what_waits_for_room_does_not_fill_the_log(
+async def test_a_trigger_submission_that_waits_for_capacity_does_not_fill_the_log(
     node: OneNode, handler: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its trigger says it twice a second, for hours."""

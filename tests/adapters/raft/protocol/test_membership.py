@@ -28,7 +28,7 @@ async def everything_is_on(site: Site, *names: str) -> None:
         assert order == written
 
 
-async def test_one_grows_to_five_and_back_while_a_client_writes(tmp_path: Path) -> None:
+async def test_a_single_voter_grows_to_five_and_back_while_a_client_writes(tmp_path: Path) -> None:
     async with a_site(tmp_path, *NAMES, founders=("n1",)) as site:
         for name in ("n2", "n3", "n4", "n5"):
             leader = await site.leader()

@@ -58,7 +58,7 @@ def test_an_empty_folder_is_prepared(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("data", ["new", "."])
-def test_what_a_voter_keeps_is_its_own_users_alone(tmp_path: Path, data: str) -> None:
+def test_voter_data_is_readable_only_by_its_owner(tmp_path: Path, data: str) -> None:
     """State and journal hold what people submit; their folder may have been made by an admin."""
     tmp_path.chmod(0o755)
     folder = opened(tmp_path / data)
@@ -311,7 +311,7 @@ def test_the_journal_of_another_voter_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"", bytes(27), b"n\xffde 'a' of cluster 'test'\n"])
-def test_a_journal_that_names_nobody_is_of_who_opens_it(
+def test_a_missing_or_damaged_journal_owner_file_is_rewritten(
     tmp_path: Path, content: bytes | None
 ) -> None:
     owner = closed(tmp_path) / "generations" / "1" / "journal" / "owner"

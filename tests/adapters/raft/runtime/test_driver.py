@@ -356,7 +356,7 @@ async def test_an_emptied_voter_stops_and_says_so(tmp_path: Path) -> None:
     await network.stop_all()
 
 
-async def test_nobody_leads_before_all_voters_have_met(tmp_path: Path) -> None:
+async def test_no_leader_is_elected_before_all_founders_have_met(tmp_path: Path) -> None:
     network = Network(tmp_path, bounds=SMALL)
     await network.start("a")
     await network.start("b")

@@ -63,7 +63,7 @@ async def through(
         return await found.send_through(item, _TWO, send, now_ms=lambda: 9)
 
 
-async def test_a_place_is_taken_before_the_request_and_given_back_behind_it() -> None:
+async def test_a_slot_is_taken_before_the_request_and_released_after_it() -> None:
     cluster, item = Cluster(), a_call("target.put")
     event = failed(item, ErrorClass.DATA)
 
@@ -82,7 +82,7 @@ async def test_a_place_is_taken_before_the_request_and_given_back_behind_it() ->
 
 
 @pytest.mark.parametrize("code", ["at_once", "breaker"])
-async def test_without_a_place_the_request_waits_and_is_not_sent(code: str) -> None:
+async def test_without_a_slot_the_request_waits_and_is_not_sent(code: str) -> None:
     cluster, item = Cluster(refusals=[code]), a_call("target.put")
 
     async def send(_permit: Permit) -> Answered:
@@ -92,7 +92,7 @@ async def test_without_a_place_the_request_waits_and_is_not_sent(code: str) -> N
     assert found == RequestHeld(item.call, 9, WaitReason(code), "target")
 
 
-async def test_a_request_that_was_too_late_gives_its_place_back_and_asks_anew(
+async def test_a_request_that_is_too_late_releases_its_slot_and_takes_another(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster, item = Cluster(), a_call("target.put")
@@ -109,7 +109,7 @@ async def test_a_request_that_was_too_late_gives_its_place_back_and_asks_anew(
     assert [await cluster.given.get() for _ in range(2)] == [1, 2]
 
 
-async def test_a_request_that_is_cut_off_keeps_its_place() -> None:
+async def test_a_cancelled_request_keeps_its_slot() -> None:
     cluster, item, began = Cluster(), a_call("target.put"), asyncio.Event()
 
     async def send(_permit: Permit) -> Answered:
@@ -125,7 +125,7 @@ async def test_a_request_that_is_cut_off_keeps_its_place() -> None:
     assert cluster.given.empty()
 
 
-async def test_a_place_that_nobody_heard_of_in_time_is_given_back() -> None:
+async def test_a_slot_that_is_not_granted_in_time_is_released() -> None:
     cluster, item = Cluster(is_silent=True), a_call("target.put")
 
     async def send(_permit: Permit) -> Answered:
@@ -136,7 +136,7 @@ async def test_a_place_that_nobody_heard_of_in_time_is_given_back() -> None:
     assert await cluster.given.get() == 1
 
 
-async def test_behind_a_cut_a_place_is_given_back_and_none_is_taken() -> None:
+async def test_a_muted_attempt_releases_its_slot_and_takes_no_other() -> None:
     cluster, item = Cluster(), a_call("target.put")
     line = AttemptChannel(cluster)
     event = failed(item, ErrorClass.DATA)
@@ -159,7 +159,7 @@ def test_two_permits_end_with_the_earlier_one() -> None:
         Permit().intersect(Permit(1)).check()
 
 
-async def test_requests_beside_each_other_hand_their_place_on() -> None:
+async def test_concurrent_requests_pass_their_slot_on() -> None:
     """Of four with one place between them only the last one gives it back."""
     item, event = a_call("target.put"), failed(a_call("target.put"), ErrorClass.DATA)
 
@@ -194,7 +194,7 @@ async def test_requests_beside_each_other_hand_their_place_on() -> None:
     assert (cluster.given.qsize(), cluster.held) == (1, 0)
 
 
-async def test_those_that_wait_behind_a_place_that_goes_to_others_wait_in_the_line() -> None:
+async def test_a_local_waiter_is_held_when_its_slot_goes_to_another_execution() -> None:
     cluster, item = Cluster(), a_call("target.put")
     event = failed(item, ErrorClass.DATA)
 

@@ -111,14 +111,14 @@ async def test_a_target_that_refuses_what_it_was_sent_is_back(error_class: Error
     assert [each.failed for each in node.told] == [False]
 
 
-async def test_failures_count_while_the_gate_is_open_to_all_and_burn_their_try() -> None:
+async def test_a_failure_with_a_closed_breaker_is_reported_and_uses_a_try() -> None:
     node, item = Node([w.GateAnswer()]), a_call("target.put")
     event = failed(item, _DEFINITE)
     assert await through(node, item, _BREAKER, event) is event
     assert [each.failed for each in node.told] == [True]
 
 
-async def test_a_trial_call_is_told_again_until_it_is_committed() -> None:
+async def test_a_trial_call_is_reported_again_until_it_is_committed() -> None:
     later = w.CallAnswer(code="no_leader", definite=True)
     unknown = w.CallAnswer(code="outcome_unknown")
     node = Node([w.GateAnswer(passed=True)], refusals=[later, unknown])
@@ -128,21 +128,21 @@ async def test_a_trial_call_is_told_again_until_it_is_committed() -> None:
     assert {(result.token, result.call) for result in node.told} == {(7, item.call)}
 
 
-async def test_an_attempt_that_is_over_tells_no_more() -> None:
+async def test_a_stale_token_stops_the_reports_of_a_trial_call() -> None:
     gone = w.CallAnswer(code="stale_token", definite=True)
     node, item = Node([w.GateAnswer(passed=True)], refusals=[gone]), a_call("target.put")
     await through(node, item, _BREAKER, failed(item, _DEFINITE))
     assert len(node.told) == 1
 
 
-async def test_a_trial_call_that_did_not_leave_tells_nothing_of_the_target() -> None:
+async def test_a_trial_call_that_was_not_sent_is_not_reported() -> None:
     node, item = Node([w.GateAnswer(passed=True)]), a_call("target.tell")
     event = RequestDelayed(item.call, 5)
     assert await through(node, item, _BREAKER, event) is event
     assert node.told == []
 
 
-async def test_a_rate_alone_is_told_nothing() -> None:
+async def test_a_rate_limit_without_a_breaker_gets_no_call_reports() -> None:
     node, item = Node([w.GateAnswer()]), a_call("target.put")
     event = failed(item, _DEFINITE)
     assert await through(node, item, _RATE, event) is event
@@ -189,7 +189,7 @@ def test_a_connection_that_bounds_nothing_is_asked_for_while_a_person_steers_it(
     assert keeper.is_gated(free)
 
 
-async def test_without_a_breaker_a_trial_call_is_told_and_burns_its_try() -> None:
+async def test_without_a_breaker_a_trial_call_is_reported_and_uses_a_try() -> None:
     node, item = Node([w.GateAnswer(passed=True)]), a_call("target.put")
     event = failed(item, _DEFINITE)
     assert await through(node, item, GatePolicy("target"), event) is event

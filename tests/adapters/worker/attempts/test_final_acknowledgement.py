@@ -66,7 +66,7 @@ def ends(message: w.FromWorker) -> bool:
     return is_word(message) and message.word.commands[-1].HasField("end_attempt")
 
 
-async def test_what_was_sent_is_answered_before_the_last_word() -> None:
+async def test_a_request_in_flight_finishes_before_the_final_acknowledgement() -> None:
     target = SlowTarget()
     async with asyncio.timeout(60), working(TWO, target) as node:
         node.order(lease=w.LeaseRenewal(until_boottime_us=10**15))
@@ -82,7 +82,7 @@ async def test_what_was_sent_is_answered_before_the_last_word() -> None:
         assert target.keys() == ["e1/slow/0"]
 
 
-async def test_a_refused_word_of_another_path_cuts_nothing_off() -> None:
+async def test_a_stale_write_on_another_path_does_not_cancel_a_request_in_flight() -> None:
     target = SlowTarget()
     async with asyncio.timeout(60), working(BESIDE, target) as node:
         node.order(lease=w.LeaseRenewal(until_boottime_us=10**15))
@@ -131,7 +131,7 @@ def _loses_an_answer() -> Working:
     return working("steps: [{id: pay, type: target.tell}]", target)
 
 
-async def test_a_request_without_a_certain_answer_is_not_said_to_be_over() -> None:
+async def test_a_request_with_an_unknown_outcome_is_acknowledged_as_in_doubt() -> None:
     async with asyncio.timeout(60), _loses_an_answer() as node:
         node.said.remove(await _left_in_doubt(node))
         node.order(stop=STOP)
@@ -150,14 +150,14 @@ async def test_nor_when_its_attempt_was_refused_before_the_order_to_stop() -> No
         assert words(node) == []
 
 
-async def test_one_that_runs_no_more_is_said_to_have_stopped_at_once() -> None:
+async def test_stopping_an_execution_that_is_not_running_is_acknowledged_at_once() -> None:
     async with asyncio.timeout(60), working(TWO, SlowTarget()) as node:
         node.order(stop=STOP)
         result = await node.heard(ends)
         assert [command.end_attempt for command in result.word.commands] == [LAST_WORD]
 
 
-async def test_a_step_without_an_end_is_cut_off_and_nobody_says_that_it_stopped() -> None:
+async def test_a_step_that_hangs_is_cancelled_without_a_final_acknowledgement() -> None:
     target = SlowTarget()
     limits = Limits(worker_late_step_ms_max=1)
     async with asyncio.timeout(60), working(TWO, target, limits) as node:

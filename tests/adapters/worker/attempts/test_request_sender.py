@@ -55,7 +55,7 @@ def test_a_request_leaves_while_its_intent_covers_it_and_may_then_follow_a_redir
 
 
 @pytest.mark.parametrize(("passed_us", "intents"), [(AGE_US, 1), (AGE_US + 1, 2)])
-async def test_a_request_whose_intent_was_said_long_ago_leaves_under_another_one(
+async def test_an_expired_intent_is_recorded_again_before_its_request_is_sent(
     monkeypatch: pytest.MonkeyPatch, passed_us: int, intents: int
 ) -> None:
     """The word with it may be committed at once, and its answer may come late."""

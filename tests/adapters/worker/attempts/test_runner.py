@@ -34,7 +34,7 @@ def owners(steps: str, *values: object, node: NodeSide | None = None) -> Owners:
     return Owners(a_process(steps), documents(*values), node or NodeSide())
 
 
-async def test_an_execution_without_effects_says_one_word() -> None:
+async def test_an_execution_without_effects_commits_once() -> None:
     found = owners(LATE, {"minutes": 3})
     ended = await found.run()
     assert (ended.state, found.node.words) == ("COMPLETED", 1)
@@ -90,7 +90,7 @@ async def test_finished_attempts_are_freed_without_the_garbage_collector(
             gc.enable()
 
 
-async def test_many_documents_go_beside_each_other() -> None:
+async def test_concurrent_documents_share_commits() -> None:
     found = owners(
         "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: tell, type: target.tell}]}]",
         *range(20),
@@ -100,7 +100,7 @@ async def test_many_documents_go_beside_each_other() -> None:
     assert found.node.words < 20
 
 
-async def test_large_documents_are_stored_before_the_word_that_names_them() -> None:
+async def test_large_documents_are_stored_before_the_commit_that_references_them() -> None:
     large = {"text": "x" * 50_000}
     found = owners(LATE.replace("minutes > 15", "true"), large)
     await found.run()
@@ -125,7 +125,7 @@ async def test_a_position_that_was_stored_is_fetched_again() -> None:
 
 
 @pytest.mark.parametrize("code", ["stale_token", "unknown_execution"])
-async def test_a_word_refused_by_token_stops_the_execution_in_silence(code: str) -> None:
+async def test_a_commit_refused_for_its_fencing_token_stops_the_attempt_silently(code: str) -> None:
     node = NodeSide(answers=[w.CallAnswer(done=True, outcomes=[w.WordOutcome(code=code)])])
     found = owners(TELL, 1, node=node)
     await found.attempt()
@@ -134,7 +134,7 @@ async def test_a_word_refused_by_token_stops_the_execution_in_silence(code: str)
 
 
 @pytest.mark.parametrize("code", ["outcome_unknown", "internal"])
-async def test_a_word_without_a_sure_answer_is_said_again(code: str) -> None:
+async def test_a_commit_with_an_unknown_outcome_is_retried(code: str) -> None:
     kind = error_codec.classes_by_code()[code]
     unsure = w.CallAnswer(code=code, definite=kind.definite)
     found = owners(TELL, 1, node=NodeSide(answers=[unsure]))
@@ -143,7 +143,7 @@ async def test_a_word_without_a_sure_answer_is_said_again(code: str) -> None:
     assert found.target.keys() == ["e1/tell/0"]
 
 
-async def test_a_word_refused_for_another_reason_ends_the_execution_as_failed() -> None:
+async def test_a_commit_refused_for_another_reason_fails_the_execution() -> None:
     refused = w.CallAnswer(done=True, outcomes=[w.WordOutcome(code="limit", message="too many")])
     found = owners(TELL, 1, node=NodeSide(answers=[refused]))
     ended = await found.run()
@@ -159,7 +159,7 @@ async def test_without_a_lease_nothing_is_sent() -> None:
     assert found.node.ended is None
 
 
-async def test_without_a_lease_nothing_that_runs_beside_is_sent_either() -> None:
+async def test_without_a_lease_no_concurrent_request_is_sent() -> None:
     found = owners(
         "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: put, type: target.put}]}]",
         *range(9),
@@ -170,7 +170,7 @@ async def test_without_a_lease_nothing_that_runs_beside_is_sent_either() -> None
     assert found.node.ended is None
 
 
-async def test_a_careful_attempt_tells_each_step_before_it_runs_and_its_end() -> None:
+async def test_a_careful_attempt_reports_the_start_and_end_of_each_step() -> None:
     found = owners(LATE, {"minutes": 42})
     found.is_careful = True
     await found.run()
@@ -221,7 +221,7 @@ async def test_an_unreadable_input_fails_the_execution() -> None:
     assert (ended.state, ended.error_code) == ("FAILED", "invalid_input")
 
 
-async def test_failed_documents_are_said_as_dead_letters() -> None:
+async def test_failed_documents_are_committed_as_dead_letters() -> None:
     found = owners("steps: [{id: bad, type: raise, code: X, on_error: dead_letter}]", {"n": 1})
     ended = await found.run()
     assert ended.state == "COMPLETED"
@@ -293,7 +293,9 @@ async def drained(found: Owners, *, at: int, at_once: bool = False) -> None:
 
 @pytest.mark.parametrize("steps", [TEN, MANY, TELL], ids=["ten", "many", "one"])
 @pytest.mark.parametrize("at", range(1, 9))
-async def test_an_execution_handed_back_at_any_word_leaves_no_doubt(steps: str, at: int) -> None:
+async def test_an_execution_drained_at_any_commit_leaves_no_effect_in_doubt(
+    steps: str, at: int
+) -> None:
     found = owners(steps, *({"n": number} for number in range(6)))
     await drained(found, at=at)
     assert found.node.ended is not None
@@ -362,7 +364,7 @@ async def test_an_await_says_its_signal_and_a_later_owner_is_given_it() -> None:
     assert [signal.id for signal in found.node.signals] == ["s1"]
 
 
-async def test_what_breaks_with_something_to_undo_is_left_to_a_person() -> None:
+async def test_a_refused_commit_with_pending_compensation_ends_as_compensation_failed() -> None:
     steps = "steps: [{id: tell, type: target.tell, undo: [{id: un, type: target.put}]}, %s]"
     refused = w.CallAnswer(done=True, outcomes=[w.WordOutcome(code="limit", message="too many")])
     found = owners(steps % "{id: more, type: target.tell}", 1)

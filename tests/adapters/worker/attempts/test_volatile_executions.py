@@ -71,7 +71,7 @@ def values(said: w.VolatileSaid) -> list[Any]:
     return [document.value for document in payload.decode_documents(said.result)]
 
 
-async def test_it_ends_with_its_documents_and_its_steps() -> None:
+async def test_a_volatile_result_has_its_documents_and_steps() -> None:
     worker = Worker("steps: [{id: shape, type: map, to: {n: n + 1}}]")
     result = await worker.run({"n": 1})
     assert (result.state, values(result), result.error) == ("COMPLETED", [{"n": 2}], "")
@@ -101,18 +101,18 @@ async def test_the_caller_of_a_listener_is_answered_first() -> None:
     assert (last.volatile.state, values(result)) == ("COMPLETED", [{"n": 2}])
 
 
-async def test_nobody_listens_so_only_the_end_is_told() -> None:
+async def test_only_the_end_is_sent_when_no_caller_waits_for_a_response() -> None:
     worker = Worker(RESPOND)
     assert (await worker.run({"n": 1})).state == "COMPLETED"
     assert len(worker.said) == 1
 
 
-async def test_its_deadline_ends_it() -> None:
+async def test_a_volatile_execution_fails_at_its_deadline() -> None:
     result = await Worker(SLOW.replace("20ms", "30s")).run({"n": 1}, deadline_in_ms=30)
     assert (result.state, result.error_code) == ("FAILED", "timeout")
 
 
-async def test_what_would_wait_elsewhere_waits_here() -> None:
+async def test_a_volatile_execution_waits_in_its_worker() -> None:
     result = await Worker(SLOW, wait_in_worker_ms_max=1).run({"n": 1})
     assert (result.state, values(result)) == ("COMPLETED", [{"n": 2}])
 
@@ -125,7 +125,7 @@ async def test_a_worker_without_a_lease_sends_nothing_and_says_that_it_was_lost(
     assert worker.target.received == []
 
 
-async def test_it_stops_when_nobody_waits_any_more() -> None:
+async def test_a_cancelled_volatile_execution_sends_nothing() -> None:
     worker = Worker(SLOW.replace("20ms", "30s"))
     task = asyncio.create_task(worker.run({"n": 1}))
     await asyncio.sleep(0)

@@ -149,7 +149,9 @@ async def worker(tmp_path: Path) -> AsyncIterator[Counted]:
     made.closed.close()
 
 
-async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: Counted) -> None:
+async def test_steps_documents_and_requests_are_counted_and_reported_in_batches(
+    worker: Counted,
+) -> None:
     for _ in range(5):
         assert await worker.run("orders") == "COMPLETED"
     assert worker.words == 1
@@ -174,7 +176,9 @@ async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: 
     assert worker.words == words
 
 
-async def test_what_a_worker_of_its_own_did_last_is_not_lost_with_it(worker: Counted) -> None:
+async def test_an_isolated_worker_reports_its_metrics_when_its_execution_finishes(
+    worker: Counted,
+) -> None:
     """It is ended as soon as its execution is over, and may have told something just before."""
     worker.counting.tally.count(worker_metric_definitions.SCHEDULE_MISSED, "orders")
     worker.counting.report()

@@ -29,7 +29,7 @@ class Voter:
         return found
 
 
-async def test_what_a_call_keeps_stays_however_long_it_takes(tmp_path: Path) -> None:
+async def test_uploaded_chunks_stay_pinned_throughout_a_long_call(tmp_path: Path) -> None:
     clock = Clock()
     documents = await DocumentStore.open(tmp_path / "documents", limits=LIMITS, clock_ms=clock)
     voter = Voter(documents)

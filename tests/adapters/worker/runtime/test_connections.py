@@ -68,7 +68,7 @@ def packages(steps: str) -> ProcessCache:
         ("", "FAILED", "invalid_config"),
     ],
 )
-async def test_a_key_works_and_is_never_told(
+async def test_an_encryption_key_works_and_never_appears_in_any_output(
     monkeypatch: pytest.MonkeyPatch,
     capfd: pytest.CaptureFixture[str],
     key: str,
@@ -101,7 +101,7 @@ async def test_a_step_with_two_connections_gets_both_clients() -> None:
     await opened.close()
 
 
-async def test_what_a_connection_says_when_it_cannot_be_opened_reaches_the_process(
+async def test_the_error_code_of_a_connection_that_cannot_open_reaches_the_process(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Before, each was `step_error`, which no `catch` can tell from another."""

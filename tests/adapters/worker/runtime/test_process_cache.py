@@ -42,7 +42,7 @@ def test_a_process_is_opened_once() -> None:
     assert packages.open(version, "test") is packages.open(version, "test")
 
 
-def test_other_settings_open_it_anew() -> None:
+def test_changed_settings_reopen_the_process() -> None:
     packages, version, settings = given()
     first = packages.open(version, "test")
     packages.put("environment:test", settings.replace(b'"values":{}', b'"values":{"site":"A"}'))
@@ -97,7 +97,7 @@ async def test_a_client_that_cannot_be_closed_keeps_no_other_one_open(
     assert last.is_closed
 
 
-def test_what_was_not_given_is_not_found() -> None:
+def test_an_environment_that_was_not_delivered_is_not_found() -> None:
     packages, version, _ = given()
     with pytest.raises(NotFound):
         packages.open(version, "other")

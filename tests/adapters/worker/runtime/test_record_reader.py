@@ -28,7 +28,7 @@ def owners(node: NodeSide) -> Owners:
     return Owners(a_process(EACH), (Document(DocumentId("0"), stored),), node)
 
 
-async def test_the_next_owner_begins_where_the_last_checkpoint_stands() -> None:
+async def test_the_next_owner_resumes_reading_at_the_last_checkpoint() -> None:
     node, fetched = NodeSide(), [0]
 
     def after(message: w.FromWorker) -> None:

@@ -63,5 +63,5 @@ async def test_a_key_that_is_not_there_lets_nobody_in(monkeypatch: pytest.Monkey
     assert reply.code == "invalid_config"
 
 
-async def test_a_listener_without_a_key_knows_nobody_by_one() -> None:
+async def test_a_key_check_for_a_listener_without_a_key_returns_not_found() -> None:
     assert (await asked("type: http.listen, path: /a", {})).code == "not_found"

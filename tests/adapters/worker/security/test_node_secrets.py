@@ -105,7 +105,7 @@ def test_a_node_may_say_where_credentials_come_from(
             secrets.value(reference)
 
 
-def test_what_is_not_there_is_told_without_its_content(tmp_path: Path) -> None:
+def test_an_unreadable_secret_file_is_a_config_error(tmp_path: Path) -> None:
     (tmp_path / "picture").write_bytes(b"\xff\xd8")
     for name, result in (("picture", "is not valid UTF-8"), ("none", "No such file")):
         with pytest.raises(InvalidConfig, match=result):

@@ -49,7 +49,7 @@ async def answer_of(packages: ProcessCache, order: w.TestConnection) -> w.Connec
     return reply.tested
 
 
-async def test_what_is_seen_of_a_target_or_why_not(tmp_path: Path) -> None:
+async def test_a_connection_test_reports_what_it_found_or_why_it_failed(tmp_path: Path) -> None:
     packages, order = given(tmp_path, "env:NO_SUCH_KEY")
     result = await answer_of(packages, order)
     assert (result.code, result.seen) == ("", f"{tmp_path} is readable and writable")

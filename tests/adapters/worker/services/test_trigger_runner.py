@@ -146,13 +146,13 @@ async def test_input_that_no_node_takes_is_refused_before_it_is_sent() -> None:
     assert heard.said == []
 
 
-async def test_a_submit_without_a_sure_answer_is_said_again() -> None:
+async def test_a_submit_is_retried_while_there_is_no_leader() -> None:
     heard = Heard(w.CallAnswer(code="no_leader", definite=True))
     await a_trigger(heard).submit(submissions(1))
     assert len(heard.said) == 2
 
 
-async def test_what_had_the_key_before_and_failed_is_told() -> None:
+async def test_submit_returns_the_duplicates_that_failed_or_were_cancelled() -> None:
     states = {"e1": "", "e2": "FAILED", "e3": "COMPLETED", "e4": "PENDING", "e5": "CANCELLED"}
     result = [
         w.WordOutcome(applied=True, execution=at, answer=state) for at, state in states.items()
@@ -182,7 +182,9 @@ def told(heard: Heard) -> list[tuple[list[str], int, list[str], int]]:
     return found
 
 
-async def test_only_what_had_no_room_is_said_again(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_only_submissions_refused_as_overloaded_are_retried(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """The rest may have ended, and its keys be forgotten, before there is room."""
     monkeypatch.setattr(trigger_runner, "_PAUSE_S", 0)
     heard = Heard(outcomes("", "overloaded", "overloaded", "overloaded"))
@@ -252,7 +254,7 @@ async def test_another_refusal_is_told() -> None:
         await a_trigger(Heard(refused)).submit(submissions(1))
 
 
-async def test_a_refusal_is_told_also_when_the_trigger_passes_it_over() -> None:
+async def test_a_refusal_counts_as_a_failure_even_if_the_trigger_ignores_it() -> None:
     refused = w.CallAnswer(code="limit_exceeded", message="too many", definite=True)
     trigger = a_trigger(Heard(refused))
     with pytest.raises(TriggerRefused):
@@ -268,7 +270,7 @@ async def test_a_refusal_is_told_also_when_the_trigger_passes_it_over() -> None:
 
 
 @pytest.mark.parametrize("round_", ["submits", "waits"])
-async def test_what_was_accepted_or_a_whole_round_is_a_success(round_: str) -> None:
+async def test_an_accepted_submission_or_a_full_iteration_counts_as_success(round_: str) -> None:
     trigger = a_trigger(Heard())
     trigger._clock.update(1_000)
     trigger.health.record_failure(OSError(), "no such folder", now_ms=1)
@@ -321,7 +323,7 @@ async def test_the_progress_of_a_group_is_asked() -> None:
     assert (progress.known, progress.through, progress.open) == (True, 7, 2)
 
 
-async def test_a_group_is_settled_by_a_word_under_the_token() -> None:
+async def test_a_group_is_settled_under_the_fencing_token_of_its_trigger() -> None:
     heard = Heard()
     await a_trigger(heard).settle_group("g1")
     result = heard.said[0].word.commands[0].settle_group

@@ -198,7 +198,7 @@ async def test_caller_with_a_key_is_known_before_its_body_is_read(
 
 
 @pytest.mark.parametrize(("auth", "scheme"), [("hmac", "Signature"), ("basic", "Basic")])
-async def test_nothing_is_done_with_what_nobody_signed(
+async def test_an_unauthenticated_request_gets_401_and_submits_nothing(
     http: httpx2.AsyncClient, node_client: FakeGatewayService, auth: str, scheme: str
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(auth=auth)]}

@@ -28,7 +28,7 @@ def let_in(
     return found
 
 
-def test_one_address_takes_nothing_from_the_others() -> None:
+def test_an_address_over_its_rate_does_not_use_up_the_rate_of_others() -> None:
     paces, route = ListenerRateLimiter(100), a_route(rate_limit=5, rate_each=2)
     assert let_in(paces, route, ["10.0.0.1"] * 4) == [True, True, False, False]
     assert let_in(paces, route, ["10.0.0.2", "10.0.0.3", "10.0.0.4"]) == [True] * 3
@@ -46,7 +46,7 @@ def test_time_gives_permits_back_and_the_refusal_says_when() -> None:
     assert let_in(paces, route, ["10.0.0.1"] * 5, now_s=60) == [True] * 4 + [False]
 
 
-def test_whoever_has_a_network_of_ipv6_is_one_caller() -> None:
+def test_addresses_of_one_ipv6_network_count_as_one_caller() -> None:
     paces, route = ListenerRateLimiter(100), a_route(rate_each=1)
     addresses = ["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "::ffff:10.0.0.1", "10.0.0.1"]
     assert let_in(paces, route, addresses) == [True, False, True, True, False]

@@ -101,7 +101,7 @@ async def test_callers_that_come_together_after_a_silence_all_hear_of_what_is_ne
     assert [route.process for route, _ in found] == ["seventh"] * 3
 
 
-async def test_what_only_the_copy_of_this_node_lacks_is_found() -> None:
+async def test_a_listener_missing_only_from_the_local_replica_is_found() -> None:
     time = Shared()
     node_client = Remote(a_listener(path="/others"))
     routes = RouteTable(node_client, Limits(), time.retry_timing())

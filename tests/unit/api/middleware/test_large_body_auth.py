@@ -61,7 +61,7 @@ async def test_a_known_token_is_asked_about_once(
         assert len(node_client.calls) == calls
 
 
-async def test_nobody_is_refused_because_the_node_process_is_away(
+async def test_a_large_body_is_accepted_while_the_node_process_restarts(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.troubles.append(Unavailable("it is being started"))

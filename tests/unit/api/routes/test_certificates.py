@@ -7,7 +7,7 @@ from molecule.config import Limits
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 
-async def test_who_hears_of_a_certificate_is_shown_it_from_then_on() -> None:
+async def test_reading_certificates_makes_the_gateway_reload_its_own() -> None:
     taken: list[bool] = []
     node_client = FakeGatewayService()
     node_client.resources["certificates"] = {}

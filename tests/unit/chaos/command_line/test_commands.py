@@ -131,7 +131,9 @@ def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
 @pytest.mark.parametrize(
     "tokens", [[], ["--production"], ["--cluster", "staging"], ["--production", "--cluster", "x"]]
 )
-def test_production_is_refused_unless_told_twice(shell: Shell, tokens: list[str]) -> None:
+def test_production_is_refused_without_both_the_flag_and_the_cluster_name(
+    shell: Shell, tokens: list[str]
+) -> None:
     context(shell, production=True, chaos={"hooks": {"kill": HOOK}})
 
     result = shell.run("chaos", "run", *tokens)
@@ -142,7 +144,7 @@ def test_production_is_refused_unless_told_twice(shell: Shell, tokens: list[str]
     )
 
 
-def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
+def test_production_is_allowed_with_the_flag_and_the_cluster_name(shell: Shell) -> None:
     context(shell, production=True)
 
     result = shell.run("chaos", "run", "--production", "--cluster", "staging")
@@ -201,7 +203,7 @@ def test_a_run_beside_another_one_is_refused(shell: Shell) -> None:
     assert "is currently injecting faults into this cluster" in result.stderr
 
 
-def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
+def test_heal_is_refused_while_another_command_holds_the_fault_file(shell: Shell) -> None:
     path = unhealed_faults.fault_file_path(str(shell.folder / ".molecule" / "context.json"))
     path.touch()
 
@@ -215,7 +217,7 @@ def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
     assert path.exists()
 
 
-def test_nothing_left_is_said(shell: Shell) -> None:
+def test_heal_reports_that_there_is_nothing_to_heal(shell: Shell) -> None:
     result = shell.run("chaos", "heal")
 
     assert (result.code, result.stderr) == (0, "nothing to heal\n")
@@ -282,7 +284,7 @@ def test_only_nodes_of_the_cluster_that_is_meant_are_reached(
     assert unreached.local == frozenset()
 
 
-def test_what_people_add_to_a_context_outlives_a_change_of_members(tmp_path: Path) -> None:
+def test_custom_context_fields_survive_a_membership_change(tmp_path: Path) -> None:
     place = cluster_folder.create(tmp_path / "cluster", Layout())
     path = place.folder / cluster_folder.CONTEXT_FILE
     path.write_text(json.dumps(json.loads(path.read_text()) | {"production": True}))

@@ -52,7 +52,9 @@ def sent_request(service: FakeGatewayService) -> dict[str, Any]:
     return {name: value for name, value in orjson.loads(call.json).items() if value}
 
 
-def test_it_lists_what_would_be_sent(shell: Shell, service: FakeGatewayService) -> None:
+def test_a_dry_run_lists_the_effects_that_would_be_sent(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     result = shell.run("process", "dry-run", "orders", "--input", '{"n": 1}')
     assert result.code == 0, result.stderr
     assert result.stdout.splitlines() == [
@@ -106,7 +108,7 @@ def test_other_files_are_no_lists(shell: Shell) -> None:
     assert (result.code, "--save FILE" in result.stderr) == (2, True)
 
 
-def test_one_that_fails_ends_the_command_with_1(shell: Shell, service: FakeGatewayService) -> None:
+def test_a_failed_dry_run_exits_with_1(shell: Shell, service: FakeGatewayService) -> None:
     error = {"code": "http_404", "message": "it is not there", "step": "ask"}
     service.resources["dry_run/orders"] = dry_run_response(state="FAILED", error=error)
     result = shell.run("process", "dry-run", "orders", "-o", "json")

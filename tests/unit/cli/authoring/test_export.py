@@ -43,7 +43,7 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
     assert "out also contains files that are not active in dev: processes/a/q.yaml" in result.stderr
 
 
-def test_what_would_not_be_the_same_again_is_not_written(
+def test_nothing_is_written_if_the_environment_changes_during_the_export(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     service.resources["plan_apply/dev"] = NOTHING | {"changes": True}

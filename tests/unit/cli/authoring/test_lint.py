@@ -28,7 +28,7 @@ def test_a_new_process_is_sound_with_each_trigger(
     assert main.main(["process", "lint", "--strict"]) == (1 if trigger == "called" else 0)
 
 
-def test_what_is_there_is_never_overwritten(capsys: pytest.CaptureFixture[str]) -> None:
+def test_process_new_overwrites_no_existing_file(capsys: pytest.CaptureFixture[str]) -> None:
     Path("tests").mkdir()
     Path("tests/orders.yaml").write_text("mine")
     assert main.main(["process", "new", "orders"]) == 1

@@ -75,7 +75,7 @@ def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
     assert "last is not a valid version" in result.stderr
 
 
-def test_what_an_environment_lacks_is_told_with_the_way_to_set_it(
+def test_a_missing_setting_is_reported_with_the_command_that_sets_it(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     where = "connections.desk"

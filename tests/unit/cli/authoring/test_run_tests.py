@@ -42,7 +42,7 @@ def test_build_servers_read_the_same_as_xml() -> None:
     assert failed[0].text == "state: expected A, is B\nx"
 
 
-def test_what_would_steer_a_terminal_is_written_out_for_build_servers() -> None:
+def test_control_characters_are_escaped_in_junit_xml() -> None:
     odd = {**FAILED, "name": "a\x1b[31m", "problems": ["state: \x00\nx"]}
     ((case,),) = ET.fromstring(run_tests.junit_xml([odd]))
     assert case.get("name") == "a\\x1b[31m"

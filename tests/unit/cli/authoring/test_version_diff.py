@@ -88,7 +88,7 @@ def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
     assert result.stdout.split()[-5:] == ["changed", "keep", "table.delete", "idempotent", "-"]
 
 
-def test_slips_are_told_with_what_there_is(shell: Shell) -> None:
+def test_invalid_arguments_are_refused_with_the_valid_choices(shell: Shell) -> None:
     result = shell.run("process", "diff", "orders", "--from", "prd", "--to", "dev")
     assert result.code == 2
     assert "prd does not identify a version of orders" in result.stderr

@@ -257,7 +257,9 @@ def test_wait_that_is_no_duration_is_wrong_usage(shell: Shell) -> None:
     )
 
 
-def test_stranger_behind_the_address_is_told(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_response_from_another_kind_of_server_is_reported(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
     stranger: Callable[[httpx2.Request], httpx2.Response] = lambda _: httpx2.Response(  # noqa: E731
         200, html="<h1>hello</h1>"
     )

@@ -32,9 +32,7 @@ def test_variable_that_was_not_set_is_no_document(
     assert service.calls == []
 
 
-def test_each_is_submitted_without_waiting_and_that_is_told(
-    shell: Shell, service: FakeGatewayService
-) -> None:
+def test_each_warns_that_wait_is_ignored(shell: Shell, service: FakeGatewayService) -> None:
     result = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
 
     assert (result.code, len(service.calls)) == (0, 1)

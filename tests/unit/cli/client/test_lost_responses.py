@@ -50,7 +50,7 @@ def test_a_proxy_that_gave_up_waiting_does_not_say_that_nothing_happened(
     assert shell.run("execution", "list").code == 1
 
 
-def test_what_another_node_does_not_know_any_more_may_have_left(shell: Shell) -> None:
+def test_not_found_after_a_lost_response_exits_as_an_unknown_outcome(shell: Shell) -> None:
     shell.nodes.silent["n1"] = _broken
 
     assert shell.run("cluster", "leave", "n3", "--dead", "--yes").code == 3
@@ -68,7 +68,7 @@ def test_what_another_node_does_not_know_any_more_may_have_left(shell: Shell) ->
         ("route", "test", "team"),
     ],
 )
-def test_what_a_gateway_does_not_repeat_the_command_line_does_not_either(
+def test_a_non_idempotent_command_is_not_retried_after_a_lost_response(
     shell: Shell, command: tuple[str, ...]
 ) -> None:
     """A second purge takes what came behind the first, a second row what somebody wrote."""
@@ -110,7 +110,7 @@ def test_accepted_work_that_nobody_can_ask_for_any_more_has_not_failed(
     )
 
 
-def test_who_stops_a_submission_hears_how_to_find_it(
+def test_an_interrupted_submission_prints_how_to_follow_or_retry_it(
     shell: Shell, service: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Submitted anew without its key it would run twice."""

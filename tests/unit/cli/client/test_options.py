@@ -19,7 +19,7 @@ def test_an_instant_is_exact(text: str, at_ms: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["2023-11-14T23:13:20", "noon", ""])
-def test_what_is_no_instant_is_refused(text: str) -> None:
+def test_an_invalid_time_is_refused(text: str) -> None:
     with pytest.raises(Failure, match="--until"):
         options.parse_time_ms(text, "--until")
 

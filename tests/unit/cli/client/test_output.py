@@ -86,7 +86,7 @@ def test_a_length_of_time_or_a_size_has_the_unit_that_people_choose(
     assert output.format_value(name, number) == told
 
 
-def test_what_people_keep_in_queues_and_tables_stays_as_it_is() -> None:
+def test_user_values_are_not_reformatted_as_times_or_sizes() -> None:
     assert output.format_value("value", {"at_ms": 5, "bytes": 5_000}) == '{"at_ms":5,"bytes":5000}'
 
 
@@ -122,7 +122,7 @@ def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeGatewayService
     assert not [line for line in result if line.endswith("  -")]
 
 
-def test_of_many_facts_those_that_say_nothing_are_left_out(
+def test_empty_fields_are_omitted_from_a_long_record(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     many = {f"name_{number}": "a value of some length" for number in range(10)}
@@ -213,7 +213,9 @@ def test_newcomer_with_a_name_that_cannot_be_is_refused_before_anything_is_asked
     assert list(tmp_path.iterdir()) == []
 
 
-def test_what_targets_say_is_shown_as_it_is(capsys: pytest.CaptureFixture[str]) -> None:
+def test_text_from_targets_is_not_interpreted_as_markup_or_escape_codes(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     """Words in brackets are no markup, which would vanish or end the command."""
     result = "no node at [/items/0], but [bold] :bomb: and \x1b[2J"
     output.print_table([{"error": result}], ["error"])

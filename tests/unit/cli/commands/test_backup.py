@@ -53,7 +53,7 @@ def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
 
 
 @pytest.mark.parametrize("words", [("cluster", "backup"), ("node", "drain", "n1")])
-def test_what_goes_on_when_nobody_can_be_asked_did_not_fail(
+def test_losing_the_cluster_while_waiting_reports_that_the_operation_continues(
     shell: Shell,
     service: FakeGatewayService,
     monkeypatch: pytest.MonkeyPatch,

@@ -6,7 +6,9 @@ from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
-def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeGatewayService) -> None:
+def test_connection_overrides_are_sent_with_their_arguments(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     stands = {"environment": "dev", "connection": "crm", "breaker_state": "open"}
     service.resources |= {"steer/dev/crm": stands, "steer/prod/crm": stands}
 

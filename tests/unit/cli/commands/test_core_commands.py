@@ -171,7 +171,7 @@ def test_cancel_needs_yes_when_nobody_can_be_asked(
 
 
 @pytest.mark.parametrize("action", ["release", "fail"])
-def test_what_is_parked_is_let_go_or_given_up_with_a_reason(
+def test_release_and_fail_need_confirmation_and_send_their_reason(
     shell: Shell, service: FakeGatewayService, action: str
 ) -> None:
     service.resources[f"{action}/e1"] = an_execution(state="PENDING")

@@ -25,7 +25,9 @@ def sent_actions(service: FakeGatewayService) -> list[tuple[str, str, Any]]:
     return [(call.action, call.id, json.loads(call.json)) for call in found]
 
 
-def test_one_letter_is_discarded_with_a_reason(shell: Shell, service: FakeGatewayService) -> None:
+def test_a_dead_letter_is_discarded_with_a_reason(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     add_dead_letters(service, "7.0")
     result = shell.run("deadletter", "discard", "7.0", "--reason", "it is old", "--yes")
     assert result.code == 0
@@ -82,7 +84,7 @@ def test_a_plan_counts_and_does_nothing(shell: Shell, service: FakeGatewayServic
     assert sent_actions(service) == []
 
 
-def test_a_plan_asks_for_one_letter_of_each_kind_where_it_would_begin(
+def test_a_redrive_plan_samples_one_dead_letter_of_each_kind(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     add_dead_letters(service, "9.0", "8.0", action="redrive")

@@ -21,7 +21,7 @@ def bulk(state: str, **fields: Any) -> dict[str, Any]:
     return {"action": "cancel", "items": 2, "state": state, "done": 0, "refused": 0, **fields}
 
 
-def test_many_are_planned_asked_for_begun_and_followed(
+def test_a_bulk_action_is_planned_started_and_followed(
     shell: Shell, service: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     service.resources["begin_bulk/"] = PLAN
@@ -58,7 +58,7 @@ def test_no_more_are_done_than_the_person_was_asked_about(
     assert (plan["max"], begun["max"]) == (None, 2)
 
 
-def test_what_became_of_many_is_told_in_words(shell: Shell, service: FakeGatewayService) -> None:
+def test_bulk_follow_prints_a_readable_summary(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["bulk/cancel-7-aa"] = bulk("done", done=2, open=0)
     result = shell.run("bulk", "follow", "cancel-7-aa")
     assert (result.code, result.stdout.splitlines()[1]) == (0, "items    2")
@@ -75,7 +75,7 @@ def test_a_plan_tells_numbers_and_effects_and_begins_nothing(
 
 
 @pytest.mark.parametrize("verb", ["cancel", "retry", "release", "fail", "resolve"])
-def test_one_or_many_but_not_both(shell: Shell, verb: str) -> None:
+def test_an_action_needs_either_an_id_or_a_filter_but_not_both(shell: Shell, verb: str) -> None:
     assert shell.run("execution", verb, "--yes").code == 2
     assert shell.run("execution", verb, "e1", "--process", "echo", "--yes").code == 2
 
@@ -105,7 +105,7 @@ def test_time_of_many_may_be_written_as_tables_show_it(
     assert sent_actions(service)[0][2]["filter"] == {"since": "1769860800001"}
 
 
-def test_a_lever_on_a_process_tells_what_it_changed_and_no_more(
+def test_a_process_override_prints_only_the_fields_that_it_changed(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     deployed = {"process": "late", "environment": "dev", "pause_mode": "freeze", "share": 1}
@@ -116,7 +116,7 @@ def test_a_lever_on_a_process_tells_what_it_changed_and_no_more(
     assert "share" in shell.run("process", "freeze", "late", "-o", "json").stdout
 
 
-def test_levers_are_sent_with_their_reason(shell: Shell, service: FakeGatewayService) -> None:
+def test_overrides_are_sent_with_their_arguments(shell: Shell, service: FakeGatewayService) -> None:
     verbs = ("pause", "resume", "fire", "rewind")
     service.resources.update({f"{verb}_trigger/dev/late": {"state": "paused"} for verb in verbs})
     service.resources.update({f"{verb}_queue/dev/parcels": {} for verb in ("pause", "purge")})
@@ -199,7 +199,7 @@ def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
         ("undrain/n1", "node undrain n1"),
     ],
 )
-def test_what_takes_a_lever_back_says_why(
+def test_commands_that_undo_an_override_send_their_reason(
     shell: Shell, service: FakeGatewayService, action: str, words: str
 ) -> None:
     service.resources[action] = {"process": "late", "warnings": [], "deployments": []}

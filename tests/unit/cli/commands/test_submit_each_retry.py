@@ -28,7 +28,7 @@ def test_each_sends_no_more_at_once_than_a_node_takes(
     assert set(service.keys) == {f"k/{number}" for number in range(500)}
 
 
-def test_who_stops_many_submissions_hears_their_key(
+def test_an_interrupted_batch_prints_the_key_to_retry_with(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Submitted anew without it they would all run twice."""

@@ -38,7 +38,7 @@ def test_status_shows_the_nodes_and_what_waits(shell: Shell, service: FakeGatewa
 
 
 @pytest.mark.parametrize(("old", "code"), [(["n1"], 0), (["n1", "n2"], 1)])
-def test_a_node_of_the_old_version_sends_nobody_away(
+def test_upgrade_status_skips_nodes_of_the_old_version(
     shell: Shell,
     service: FakeGatewayService,
     monkeypatch: pytest.MonkeyPatch,

@@ -128,7 +128,7 @@ def test_a_clock_that_is_off_and_files_that_run_out() -> None:
     assert result["n3"].told == "the node process has 45 of 50 allowed files open"
 
 
-def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
+def test_disk_growth_is_reported_with_the_time_left_and_the_largest_writer() -> None:
     healthy = HealthyCluster()
     (growth,) = [
         one for one in doctor.run_checks(healthy.snapshot(), WELL) if one.about == "growth"
@@ -190,7 +190,9 @@ def test_is_the_backup_good(made_h: int, proved_h: int, level: str) -> None:
 @pytest.mark.parametrize(
     ("minutes", "every", "level"), [(5, 1, "ok"), (30, 1, "fault"), (30, 60, "ok")]
 )
-def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: str) -> None:
+def test_the_age_of_the_log_archive_is_judged_against_its_interval(
+    minutes: int, every: int, level: str
+) -> None:
     """`every`: so many minutes, the log is archived."""
     healthy = HealthyCluster()
     healthy.nodes["n2"]["checkup"]["log_every_ms"] = every * 60_000
@@ -201,7 +203,7 @@ def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: 
     assert f"archived up to {minutes} min ago" in result.told
 
 
-def test_what_waits_for_a_person() -> None:
+def test_executions_in_doubt_and_new_dead_letters_are_reported() -> None:
     healthy = HealthyCluster()
     healthy.cluster["cluster"]["counts"] |= {"IN_DOUBT": 400}
     healthy.cluster["deadletters?state=open&limit=1000"] = {
@@ -224,7 +226,7 @@ def test_a_target_that_only_one_node_cannot_reach() -> None:
     assert one.then == "molecule connection test shop --environment prod"
 
 
-def test_an_open_breaker_and_a_lever() -> None:
+def test_an_open_breaker_and_an_override_are_reported() -> None:
     healthy = HealthyCluster()
     (shop,) = healthy.cluster["connections"]["items"]
     healthy.cluster["connections"]["items"] = [
@@ -312,7 +314,9 @@ def test_after_a_change_of_leader_there_is_no_speed_yet() -> None:
     assert top_rendering.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
-def test_one_frame_without_a_terminal(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_top_prints_a_single_frame_without_a_terminal(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("molecule.cli.diagnostics.top.pause", lambda _seconds: None)
     result = shell.run("top")
     assert result.code == 0, result.stderr

@@ -10,7 +10,7 @@ from molecule.cli.diagnostics import redaction, support_bundle
 CANARY = "canary"
 
 
-def test_of_executions_and_letters_only_what_the_cluster_made_up_goes_along() -> None:
+def test_executions_and_dead_letters_keep_only_fields_generated_by_the_cluster() -> None:
     one = {
         "id": "e1",
         "state": "FAILED",
@@ -84,7 +84,7 @@ def test_logs_of_one_folder_all_go_along_also_with_the_times_of_the_journal(
         json.dumps({"reason": json.dumps({"password": f"a b {CANARY}"})}),
     ],
 )
-def test_what_looks_like_a_credential_is_taken_out_of_any_text(text: str) -> None:
+def test_credentials_are_redacted_from_any_text(text: str) -> None:
     assert CANARY not in redaction.redact_secrets(f"before {text} after")
 
 

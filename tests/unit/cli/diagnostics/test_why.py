@@ -44,7 +44,7 @@ LISTED = {
 """What waits is listed before what has ended, though it may be older."""
 
 
-def test_why_tells_each_answer_with_its_place_in_the_log(
+def test_why_prints_each_answer_with_its_log_index(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     service.resources["why/e1"] = TOLD
@@ -57,7 +57,7 @@ def test_why_tells_each_answer_with_its_place_in_the_log(
     assert "purged" in result.stderr
 
 
-def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
+def test_control_characters_from_targets_or_callers_do_not_reach_the_terminal(
     shell: Shell, service: FakeGatewayService
 ) -> None:
     """It could set the clipboard, or hide lines, of whoever looks."""
@@ -76,9 +76,7 @@ def test_why_as_json_is_the_answer_itself(shell: Shell, service: FakeGatewayServ
     assert json.loads(shell.run("why", "e1", "-o", "json").stdout) == TOLD
 
 
-def test_why_of_an_empty_name_tells_of_no_other_execution(
-    shell: Shell, service: FakeGatewayService
-) -> None:
+def test_why_refuses_an_empty_name(shell: Shell, service: FakeGatewayService) -> None:
     service.resources |= {"executions": LISTED, "why/e1": TOLD}
 
     assert (shell.run("why", "").code, service.calls) == (2, [])
@@ -161,7 +159,7 @@ def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeGatewa
     assert "execution=e1" in out
 
 
-def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, service: FakeGatewayService) -> None:
+def test_a_post_mortem_is_fetched_by_its_id(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["postmortem/n2.2"] = LOSS
     assert json.loads(shell.run("cluster", "postmortem", "n2.2", "-o", "json").stdout) == LOSS
 

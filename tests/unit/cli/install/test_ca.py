@@ -141,7 +141,7 @@ def test_a_public_certificate_for_https_is_left_to_whom_it_is_from(
     assert (authority / "node.pem").exists()
 
 
-def test_what_root_writes_for_a_node_can_be_read_by_it(
+def test_a_file_replaced_by_root_keeps_its_owner(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`ca rotate` and `ca issue` as root took the key of the authority away from a node."""

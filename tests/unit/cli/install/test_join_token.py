@@ -32,7 +32,7 @@ def test_the_token_comes_from_stdin(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert used == [(JoinToken("ours", "a" * 64, "s3cret"), "growth")]
 
 
-def test_who_joins_asks_again_with_the_same_keys_when_the_answer_is_lost(
+def test_enrollment_is_retried_with_the_same_keys_after_a_lost_response(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """With others the token would count as used by somebody else."""

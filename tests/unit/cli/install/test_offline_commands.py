@@ -12,7 +12,7 @@ from tests.unit.cli.conftest import Shell
 
 
 @pytest.mark.parametrize(("owner", "taken"), [(4711, {"log", "1"}), (0, set())])
-def test_what_root_recovers_belongs_to_the_user_of_the_node(
+def test_files_recovered_by_root_belong_to_the_owner_of_the_data_folder(
     shell: Shell, monkeypatch: pytest.MonkeyPatch, owner: int, taken: set[str]
 ) -> None:
     """Else systemd starts a node that cannot open its own data, at the worst of times.

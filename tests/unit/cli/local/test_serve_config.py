@@ -53,7 +53,7 @@ def peers(*names: str) -> list[dict[str, str]]:
         ),
     ],
 )
-def test_what_cannot_be_is_refused_with_its_field(settings: dict[str, Any], told: str) -> None:
+def test_an_invalid_setting_is_refused_with_its_field(settings: dict[str, Any], told: str) -> None:
     node_config(_GIVEN, {}, source="n1.yaml")
     with pytest.raises(InvalidConfig, match=rf"(?s)n1\.yaml: .*{told}"):
         node_config({**_GIVEN, **settings}, {}, source="n1.yaml")

@@ -24,7 +24,7 @@ from tests.unit.cli.conftest import Shell
         *(("--first-port", number) for number in ("0", "-1", "65531", "70000")),
     ],
 )
-def test_what_cannot_be_a_cluster_leaves_no_folder(shell: Shell, option: str, number: str) -> None:
+def test_invalid_cluster_options_leave_no_folder(shell: Shell, option: str, number: str) -> None:
     result = shell.run("up", "--folder", "new", option, number)
     assert result.code == 2
     assert result.stderr.startswith(f"error: invalid value {number} for {option}\n  next: ")
@@ -79,7 +79,7 @@ async def test_a_node_that_somebody_starts_again_as_it_is_stopped_is_found(
             process_sessions.signal_all(mark, signal.SIGKILL)
 
 
-def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
+def test_concurrent_starts_of_a_node_share_one_supervisor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`molecule up` twice at once: `molecule down` would know one of two supervisors."""

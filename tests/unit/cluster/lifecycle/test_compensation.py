@@ -34,7 +34,7 @@ def test_a_time_out_is_left_to_the_holder_who_undoes() -> None:
     assert reason(fail(replica)) == "to_undo"
 
 
-def test_a_time_out_ends_a_wait_so_that_somebody_undoes() -> None:
+def test_a_timeout_ends_a_wait_so_that_compensation_can_run() -> None:
     replica = a_replica(timeout_ms=MINUTE_MS)
     replica.end("e1", registered(replica), "WAITING", wait_until_ms=NOW_MS + 60 * MINUTE_MS)
     replica.at_ms += MINUTE_MS
@@ -63,7 +63,7 @@ def test_when_nothing_is_left_to_undo_a_time_out_ends_it_again() -> None:
     assert ended(replica) is S.FAILED
 
 
-def test_what_cannot_be_undone_is_parked_until_a_person_decides() -> None:
+def test_a_failed_compensation_is_parked_until_an_operator_releases_or_fails_it() -> None:
     for release in (True, False):
         replica = a_replica()
         replica.end("e1", registered(replica), "COMPENSATION_FAILED", **STUCK)
@@ -79,7 +79,7 @@ def test_what_cannot_be_undone_is_parked_until_a_person_decides() -> None:
             assert ended(replica) is S.FAILED
 
 
-def test_it_cannot_be_said_of_an_execution_that_has_nothing_to_undo() -> None:
+def test_compensation_failed_is_refused_without_registered_compensation() -> None:
     replica = a_replica()
     outcome = replica.end("e1", registered(replica, ""), "COMPENSATION_FAILED", **STUCK)
     assert reason(outcome.outcomes[0]) == "invalid"
@@ -125,7 +125,7 @@ def test_an_end_that_was_on_its_way_when_it_was_cancelled_does_not_count(said: s
     assert "d1" not in replica.state.documents
 
 
-def test_what_waits_or_is_parked_is_undone_at_once_when_it_is_cancelled() -> None:
+def test_cancelling_a_waiting_or_parked_execution_starts_compensation_at_once() -> None:
     for state in ("WAITING", "COMPENSATION_FAILED"):
         replica = a_replica()
         replica.end("e1", registered(replica), state, wait_until_ms=NOW_MS + MINUTE_MS)
@@ -144,7 +144,7 @@ def test_a_wait_that_was_on_its_way_when_it_was_cancelled_does_not_hold_it_up() 
     assert replica.execution("e1").state is S.WAITING, "what undoes may wait for its next try"
 
 
-def test_what_is_quarantined_in_doubt_is_not_cancelled_before_somebody_can_undo_it() -> None:
+def test_cancelling_a_quarantined_execution_in_doubt_is_refused_until_it_can_compensate() -> None:
     replica = a_replica(crash_budget=1)
     token = registered(replica)
     replica.intend("e1", token, "k1", timeout_ms=5_000)
@@ -159,7 +159,7 @@ def test_what_is_quarantined_in_doubt_is_not_cancelled_before_somebody_can_undo_
     assert replica.execution("e1").state is S.PENDING
 
 
-def test_what_a_newer_version_replaces_is_undone_first() -> None:
+def test_an_execution_replaced_under_a_newer_version_is_compensated_first() -> None:
     """That version has no `undo`, so it may have `overlap: replace`."""
     replica = a_replica(overlap="queue")
     token = registered(replica)
@@ -210,7 +210,7 @@ def test_journals_from_before_replay_as_they_were() -> None:
     assert reason(outcome.outcomes[0]) == "invalid"
 
 
-def test_it_outlives_a_restart_of_the_replica() -> None:
+def test_registered_compensation_and_a_pending_cancel_survive_a_snapshot() -> None:
     replica = a_replica()
     registered(replica)
     cancel(replica)

@@ -34,7 +34,7 @@ def judge(replica: Replica, **fields: object) -> Outcome:
     return replica.say(judge_deadline=command)
 
 
-def test_who_ends_too_late_is_told_and_counted_and_ends_as_it_does() -> None:
+def test_a_late_end_is_recorded_as_a_breach_and_keeps_its_state() -> None:
     replica = a_replica(within_ms=MINUTE_MS)
     first, second = (replica.start(name, process=PROCESS) for name in ("e1", "e2"))
     replica.at_ms = NOW_MS + MINUTE_MS
@@ -48,7 +48,7 @@ def test_who_ends_too_late_is_told_and_counted_and_ends_as_it_does() -> None:
     assert deployment(replica).breaches == (Breaches("late", 1, replica.at_ms, "e2"),)
 
 
-def test_who_goes_on_is_told_once_and_is_not_ended() -> None:
+def test_a_late_running_execution_is_reported_once_and_not_ended() -> None:
     replica = a_replica(within_ms=MINUTE_MS)
     token = replica.start("e1", process=PROCESS)
     replica.submit("other")
@@ -60,7 +60,7 @@ def test_who_goes_on_is_told_once_and_is_not_ended() -> None:
     assert deployment(replica).breaches[0].times == 1
 
 
-def test_an_odd_number_of_documents_is_told_of_what_completes() -> None:
+def test_a_document_count_out_of_bounds_is_a_breach_only_on_completion() -> None:
     replica = a_replica(documents_min=2, documents_max=3)
     recorded = {}
     for documents in (1, 2, 3, 4):
@@ -73,7 +73,7 @@ def test_an_odd_number_of_documents_is_told_of_what_completes() -> None:
     assert replica.end("e5", token, "FAILED").changes.breaches == []
 
 
-def test_a_time_of_the_clock_counts_as_the_leader_said_it() -> None:
+def test_a_wall_clock_deadline_uses_the_due_time_set_by_the_leader() -> None:
     replica = a_replica(at="03:00", zone="Europe/Berlin")
     before = replica.start("e1", process=PROCESS)
     assert judge(replica, due_ms=NOW_MS + MINUTE_MS) == Applied(0)
@@ -107,7 +107,7 @@ def fire(replica: Replica, next_ms: int) -> None:
     assert isinstance(replica.say(record_group=group), Applied)
 
 
-def test_what_never_ran_is_told_once() -> None:
+def test_a_firing_that_never_ran_is_reported_once() -> None:
     replica = Replica()
     bounds = wire.Deadline(within_ms=MINUTE_MS)
     replica.deploy(PROCESS, trigger_on=True, has_trigger=True, deadline=bounds)

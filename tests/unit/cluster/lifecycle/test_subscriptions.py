@@ -52,7 +52,7 @@ def test_an_end_is_told_with_what_is_known_of_it() -> None:
 
 
 @pytest.mark.parametrize(("state", "count"), [("COMPLETED", 0), ("FAILED", 1)])
-def test_only_the_ends_are_told_that_were_asked_for(state: str, count: int) -> None:
+def test_only_subscribed_end_states_are_delivered(state: str, count: int) -> None:
     replica = Replica()
     hears(replica, on=["FAILED"])
     replica.end("e1", replica.start("e1"), state)
@@ -89,7 +89,7 @@ def test_the_end_of_a_part_is_none_of_its_process() -> None:
     assert [end["execution"] for end in told(replica)] == ["e1"]
 
 
-def test_everybody_who_listens_is_told_and_nobody_who_was_switched_off() -> None:
+def test_every_active_subscriber_of_the_process_gets_the_end() -> None:
     replica = Replica()
     hears(replica)
     hears(replica, "count")
@@ -103,7 +103,7 @@ def test_everybody_who_listens_is_told_and_nobody_who_was_switched_off() -> None
     assert told(replica, "other") == []
 
 
-def test_a_restored_replica_tells_the_same() -> None:
+def test_subscribers_and_their_queues_survive_a_snapshot() -> None:
     replica = Replica()
     hears(replica)
     replica.end("e1", replica.start("e1"))

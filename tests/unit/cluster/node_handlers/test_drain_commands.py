@@ -42,7 +42,7 @@ def test_node_is_drained_when_it_has_nothing_left() -> None:
     assert replica.execution("e1").reason == "drained"
 
 
-def test_drain_said_again_changes_only_until_when() -> None:
+def test_repeated_drain_changes_only_its_deadline() -> None:
     replica = Replica()
     drain(replica, "n1")
     replica.at_ms += 1_000
@@ -51,7 +51,7 @@ def test_drain_said_again_changes_only_until_when() -> None:
     assert (result["drain_at_ms"], result["drain_until_ms"]) == (NOW_MS, NOW_MS + 61_000)
 
 
-def test_what_cannot_be_drained_is_refused() -> None:
+def test_drain_of_an_unknown_lost_or_last_node_is_refused() -> None:
     replica = Replica()
     assert drain(replica, "n9") == Rejected("unknown_node")
     assert reason(drain(replica, "n1", life="other")) == "unknown_life"
@@ -60,7 +60,7 @@ def test_what_cannot_be_drained_is_refused() -> None:
     assert drain(replica, "n1") == Rejected("no_other_node")
 
 
-def test_drain_of_a_life_ends_with_it_and_that_of_a_person_does_not() -> None:
+def test_shutdown_drain_ends_with_a_restart_and_an_operator_drain_does_not() -> None:
     replica = Replica()
     drain(replica, "n1", life="1")
     replica.register("n1", life="2")

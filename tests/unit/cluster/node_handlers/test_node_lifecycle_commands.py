@@ -13,18 +13,18 @@ def report(replica: Replica, node: str, life: str) -> object:
     return replica.say(report_node_death=wire.ReportNodeDeath(node=node, life=life))
 
 
-def test_registration_without_a_name_or_life_is_refused() -> None:
+def test_registration_without_a_node_name_or_run_id_is_refused() -> None:
     replica = Replica()
     assert replica.register("", life="1") == Rejected("invalid", {"field": "node"})
     assert replica.register("n1", life="") == Rejected("invalid", {"field": "life"})
 
 
-def test_same_life_gets_the_same_answer() -> None:
+def test_repeated_registration_of_a_run_returns_the_same_incarnation() -> None:
     replica = Replica()
     assert replica.register("n1", life="1") == Applied(1, {"repeated": True})
 
 
-def test_life_that_was_called_lost_comes_back_as_another_incarnation() -> None:
+def test_expired_node_registers_again_as_another_incarnation() -> None:
     replica = Replica()
     verdict = wire.ExpireNode(epoch=1, node="n1", incarnation=1)
     assert replica.say(expire_node=verdict) == Applied(1, {"moved": 0})
@@ -33,7 +33,7 @@ def test_life_that_was_called_lost_comes_back_as_another_incarnation() -> None:
     assert reason(replica.say(expire_node=verdict)) == "stale_incarnation"
 
 
-def test_life_that_ended_never_comes_back() -> None:
+def test_run_reported_dead_cannot_register_again() -> None:
     replica = Replica()
     assert report(replica, "n1", "1") == Applied(1, {"moved": 0})
     assert reason(replica.register("n1", life="1")) == "ended_life"
@@ -47,7 +47,7 @@ def test_report_of_a_death_that_nobody_knows_is_refused() -> None:
     assert report(replica, "n1", "other") == Rejected("unknown_life", {"incarnation": 1})
 
 
-def test_life_that_ended_before_it_registered_does_not_end_the_next_one() -> None:
+def test_run_that_died_before_registering_does_not_replace_the_next_one() -> None:
     replica = Replica()
     report(replica, "n1", "2")
     assert replica.state.nodes[NodeId("n1")].is_up
@@ -62,7 +62,7 @@ def _register(replica: Replica, life: str, follows: int) -> str:
 
 
 @pytest.mark.parametrize("first", ["living", "dead"])
-def test_the_life_that_can_ask_again_stays_whichever_registration_comes_first(first: str) -> None:
+def test_the_live_run_wins_whichever_registration_commits_first(first: str) -> None:
     replica = Replica()
     known = replica.state.nodes[NodeId("n1")].incarnation
     second = "dead" if first == "living" else "living"
@@ -73,13 +73,13 @@ def test_the_life_that_can_ask_again_stays_whichever_registration_comes_first(fi
     assert replica.state.nodes[NodeId("n1")].life == "living"
 
 
-def test_a_life_that_was_given_up_comes_back_whatever_it_follows() -> None:
+def test_an_expired_run_registers_again_whatever_incarnation_it_names() -> None:
     replica = Replica()
     replica.say(expire_node=wire.ExpireNode(epoch=1, node="n1", incarnation=1))
     assert _register(replica, "1", 0) == ""
 
 
-def test_what_a_registration_follows_counts_for_nobody_under_earlier_rules() -> None:
+def test_earlier_rules_ignore_the_incarnation_that_a_registration_follows() -> None:
     assert _register(Replica(rules=5), "2", 0) == ""
 
 

@@ -81,7 +81,7 @@ def test_all_that_was_active_is_held_and_nothing_of_it_starts() -> None:
     assert reason(replica.say(release_parked=result)) == "restored"
 
 
-def test_who_waited_for_its_node_is_held_whatever_node_of_that_name_comes() -> None:
+def test_a_restored_execution_stays_held_when_its_former_node_registers() -> None:
     replica = Replica()
     replica.deploy("local", failover="hold", timeout_ms=HOUR_MS)
     token = replica.start("e1", process="local")
@@ -121,7 +121,7 @@ def test_words_and_nodes_of_the_generation_before_do_not_count() -> None:
     assert outcome.value > LATER_MS * 1_000
 
 
-def test_a_worker_node_hears_the_new_leader_whatever_it_heard_in_the_forgotten_time() -> None:
+def test_the_first_epoch_after_a_restore_exceeds_those_of_the_data_loss_window() -> None:
     replica = Replica()
     forgotten = replica.state.epoch + 5
     begin(replica)
@@ -157,7 +157,7 @@ def test_a_generation_is_greater_than_the_one_before() -> None:
     assert isinstance(begin(replica, LATER_MS + 1), Applied)
 
 
-def test_a_key_made_in_the_forgotten_time_is_not_taken_for_new() -> None:
+def test_a_key_from_the_data_loss_window_is_refused_as_too_old() -> None:
     replica = a_restored()
     key = make_key(LATER_MS - HOUR_MS, bytes(10))
     assert reason(replica.submit("again", idempotency_key=key)) == "too_old"
@@ -169,7 +169,9 @@ def test_a_key_made_in_the_forgotten_time_is_not_taken_for_new() -> None:
     ("assume", "kept", "resolution"),
     [("done", "done", "done"), ("verify", "verify", ""), ("repeat", "", "not_done")],
 )
-def test_what_is_released_goes_on_as_a_person_said(assume: str, kept: str, resolution: str) -> None:
+def test_a_release_resolves_open_intents_by_the_assumption_of_the_operator(
+    assume: str, kept: str, resolution: str
+) -> None:
     replica = a_restored()
     assert release(replica, assume) == Applied(3)
     assert set(states(replica).values()) == {_S.PENDING}
@@ -181,7 +183,7 @@ def test_what_is_released_goes_on_as_a_person_said(assume: str, kept: str, resol
     assert release(replica, assume) == Applied(0, {"repeated": True})
 
 
-def test_it_is_not_released_while_a_request_may_be_under_way() -> None:
+def test_release_with_verify_is_refused_while_a_request_may_be_in_flight() -> None:
     early = Replica()
     early.intend("e1", early.start("e1"), "e1/tell/0")
     begin(early)
@@ -218,7 +220,7 @@ def test_triggers_stay_off_until_somebody_says_so() -> None:
     assert deployment.trigger_since_ms == LATER_MS  # what fell into the gap is not made up for
 
 
-def test_who_was_in_doubt_before_the_backup_still_gets_its_answer() -> None:
+def test_an_effect_in_doubt_before_the_backup_can_still_be_resolved() -> None:
     replica = Replica()
     token = replica.start("e1")
     replica.intend("e1", token, "e1/tell/0")
@@ -231,7 +233,7 @@ def test_who_was_in_doubt_before_the_backup_still_gets_its_answer() -> None:
     assert outcome == Applied(0, {"state": "PENDING"})
 
 
-def test_what_people_had_asked_for_is_not_done_a_second_time() -> None:
+def test_a_restore_cancels_bulk_actions_fire_orders_and_join_tokens() -> None:
     replica = Replica()
     replica.deploy("files", trigger_on=True, has_trigger=True)
     replica.submit("e1")
@@ -290,7 +292,7 @@ def test_a_new_generation_begins_another_archive() -> None:
     assert replica.state.archived == NOT_ARCHIVED
 
 
-def test_it_is_known_since_when_a_document_is_referred_to() -> None:
+def test_a_document_records_the_index_of_its_first_reference() -> None:
     replica = Replica()
     replica.submit("e1", input=stored("ab" * 32))
     since = replica.state.index
@@ -303,7 +305,7 @@ def test_it_is_known_since_when_a_document_is_referred_to() -> None:
     assert old.state.documents[Digest("ab" * 32)].since_index == 0
 
 
-def test_what_each_checkpoint_names_again_is_as_old_as_the_first_one() -> None:
+def test_a_document_referenced_by_each_checkpoint_keeps_its_first_index() -> None:
     """Else each piece of the archived log would bring the same large document once more."""
     replica = Replica()
     token = replica.start("e1")

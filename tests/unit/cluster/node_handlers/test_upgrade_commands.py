@@ -30,7 +30,7 @@ def finalize(replica: Replica, rules: int = RULES_VERSION) -> object:
     )
 
 
-def test_the_software_of_a_node_tells_its_rules_and_0_1_0_told_none() -> None:
+def test_the_rules_version_is_derived_from_the_software_of_a_node() -> None:
     assert feature_gates.rules_of(NEW) == RULES_VERSION
     assert feature_gates.rules_of(OLD) == feature_gates.FIRST_RELEASE
     assert feature_gates.version_of(NEW) == "0.2.0"
@@ -95,7 +95,7 @@ def test_a_state_of_rules_that_are_newer_than_this_software_is_refused() -> None
         StateMachine.restore(replica.machine.rows(), index=1, term=1, rolling_hash=b"1")
 
 
-def test_a_newer_field_counts_for_nobody_before_the_end_of_an_upgrade(
+def test_a_newer_field_is_ignored_until_the_upgrade_is_finalized(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(

@@ -49,14 +49,14 @@ def test_a_doubt_is_not_over_because_the_time_was_set() -> None:
     assert says_not_done(replica) == ""
 
 
-def test_what_has_passed_counts_whatever_was_set_before() -> None:
+def test_elapsed_time_counts_after_earlier_clock_jumps() -> None:
     replica = in_doubt()
     set_forward(replica, DAY_MS)
     set_forward(replica, DAY_MS, passed_ms=DOUBT_MS - DAY_MS)
     assert says_not_done(replica) == ""
 
 
-def test_a_doubt_that_is_over_stays_as_it_was_told() -> None:
+def test_a_clock_jump_does_not_change_an_intent_whose_doubt_period_is_over() -> None:
     replica = in_doubt()
     (before,) = replica.execution("e1").intents.values()
     replica.at_ms += DOUBT_MS
@@ -85,7 +85,7 @@ def test_a_key_waits_as_much_longer_for_the_doubt_of_what_has_ended() -> None:
     assert list(replica.state.straggler_ends.due(late.until_ms - 1)) == []
 
 
-def test_how_far_it_was_set_is_part_of_the_saved_state() -> None:
+def test_the_total_clock_jump_survives_a_snapshot() -> None:
     replica = in_doubt()
     set_forward(replica, DAY_MS)
     machine = replica.machine

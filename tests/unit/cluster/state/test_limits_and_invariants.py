@@ -33,7 +33,7 @@ class Unsorted(str):
         raise AssertionError("hundreds of thousands would be put in order for each round")
 
 
-def test_of_very_many_in_one_second_some_are_had_without_putting_all_in_order() -> None:
+def test_the_first_due_executions_of_a_crowded_second_are_found_without_sorting() -> None:
     due = DueTimes()
     for number in range(20_000):
         due.add(1_100, ExecutionId(Unsorted(number)))

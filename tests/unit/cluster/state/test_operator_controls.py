@@ -197,13 +197,13 @@ def test_a_paused_trigger_runs_nowhere_also_after_a_deployment_and_a_new_leader(
     assert planned(replica) == ["assign_trigger"]
 
 
-def test_what_has_no_trigger_cannot_be_paused() -> None:
+def test_pausing_a_missing_trigger_is_refused() -> None:
     replica = Replica()
     assert reason(pause_trigger(replica, "orders")) == "no_trigger"
     assert reason(pause_trigger(replica, "other")) == "unknown_process"
 
 
-def test_an_order_to_fire_stands_until_the_trigger_says_that_it_fired() -> None:
+def test_a_fire_order_remains_until_the_trigger_records_the_firing() -> None:
     replica = with_trigger()
     assert order(replica, fire=True) == Applied()
     assert replica.state.triggers == {}, "it must start anew to find the order"
@@ -221,7 +221,7 @@ def test_an_order_to_fire_stands_until_the_trigger_says_that_it_fired() -> None:
     assert [one.fire for one in replica.state.controls.orders.values()] == [0]
 
 
-def test_a_trigger_that_goes_back_finds_its_place_and_another_round() -> None:
+def test_each_rewind_sets_the_group_position_and_increments_its_counter() -> None:
     replica = with_trigger()
     order(replica, name="every 1s", through=500)
     order(replica, name="every 1s", through=400)
@@ -249,7 +249,7 @@ def test_a_paused_queue_gives_nothing_and_keeps_what_comes() -> None:
     assert replica.take("e1", token, "take2", 5).facts["value"] == '["a","b"]'
 
 
-def test_purging_a_queue_spares_what_somebody_has_and_what_came_later() -> None:
+def test_purging_a_queue_spares_taken_items_and_later_items() -> None:
     replica = Replica()
     token = replica.start("e1")
     for number in range(5):

@@ -40,7 +40,7 @@ def read_back(content: bytes, format_: str, charset: str, size: int) -> list[Any
 
 @pytest.mark.parametrize("charset", [name for name in CHARSETS if name != "ascii"])
 @pytest.mark.parametrize("format_", FORMATS)
-def test_what_is_written_in_a_charset_is_read_back_in_it(format_: str, charset: str) -> None:
+def test_content_round_trips_in_each_charset(format_: str, charset: str) -> None:
     layout, value = FORMATS[format_]
     content = write(value, format_, charset=charset, layout=read_layout(format_, layout))
     for size in (1, 3, 1_000):

@@ -31,7 +31,7 @@ def test_delimiter_and_quote_are_those_of_the_layout() -> None:
     assert written(read_rows(content, layout), layout) == content
 
 
-def test_without_quotes_every_sign_but_the_delimiter_is_a_letter() -> None:
+def test_without_quoting_a_quote_is_an_ordinary_character() -> None:
     layout = {"delimiter": "\t", "quote": "none", "line_end": "lf"}
     assert read_rows(b'a\tb\n"x\t"\n', layout) == [{"a": '"x', "b": '"'}]
     assert written({"a": '"x', "b": '"'}, layout) == b'a\tb\n"x\t"\n'
@@ -98,7 +98,7 @@ CELL = st.text(alphabet=st.sampled_from("ab,\"\n \r;'|"), max_size=6)
     st.sampled_from([",", ";", "|", "'"]),
     st.booleans(),
 )
-def test_what_is_written_is_read_back(
+def test_written_rows_are_read_back(
     rows: list[dict[str, str]], delimiter: str, has_header: bool
 ) -> None:
     layout = {"delimiter": delimiter, "header": has_header, "columns": ["a", "b"]}

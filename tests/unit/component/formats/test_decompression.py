@@ -45,7 +45,7 @@ def plain(packed: bytes, compression: str, size: int = 7) -> bytes:
 
 @settings(deadline=None)
 @given(st.binary(max_size=300), st.integers(1, 50))
-def test_what_was_packed_comes_back_in_any_pieces(content: bytes, size: int) -> None:
+def test_compressed_content_round_trips_in_any_chunk_size(content: bytes, size: int) -> None:
     assert plain(bz2.compress(content) + bz2.compress(b"more"), "bzip2", size) == content + b"more"
     for streamed in (False, True):
         assert plain(zipped(content, streamed=streamed), "zip", size) == content
@@ -65,7 +65,7 @@ def test_a_file_may_lie_in_a_folder() -> None:
 
 
 @pytest.mark.parametrize("streamed", [False, True])
-def test_what_ends_too_early_is_unreadable(streamed: bool) -> None:
+def test_truncated_input_is_unreadable(streamed: bool) -> None:
     content = b"hello " * 20
     for packed, compression in (
         (bz2.compress(content), "bzip2"),
@@ -110,6 +110,6 @@ def test_a_packed_bomb_is_read_in_bounded_pieces() -> None:
         assert (sum(sizes), max(sizes) <= 256 * 1024) == (len(content), True)
 
 
-def test_what_is_not_bzip2_is_told() -> None:
+def test_invalid_bzip2_data_is_reported() -> None:
     with pytest.raises(UnreadableInput, match="invalid bzip2 data"):
         plain(b"hello", "bzip2")

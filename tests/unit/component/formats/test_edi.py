@@ -89,7 +89,7 @@ def test_a_transaction_set_is_a_document_with_its_envelopes() -> None:
     assert second["segments"][1] == {"tag": "EB", "e1": [{"c1": "A"}, {}, {"c1": "B", "c2": "2"}]}
 
 
-def test_a_released_delimiter_is_a_letter() -> None:
+def test_a_released_delimiter_is_an_ordinary_character() -> None:
     first, _ = values(EDIFACT, "edifact")
     assert first["message"]["e2"] == element("ORDERS", "D", "96A", "UN")
     assert first["segments"][1]["e4"] == element("Don't ask: 5 + 1?")
@@ -97,7 +97,7 @@ def test_a_released_delimiter_is_a_letter() -> None:
 
 
 @pytest.mark.parametrize(("format_", "content"), [("x12", X12), ("edifact", EDIFACT)])
-def test_what_is_read_is_written_back_and_wherever_pieces_end_it_is_the_same(
+def test_an_interchange_round_trips_wherever_its_chunks_are_split(
     format_: str, content: str
 ) -> None:
     whole = records(content, format_)
@@ -140,7 +140,7 @@ def test_segments_stand_below_others_where_the_layout_says_so() -> None:
     assert written(values(X12, layout=layout)) == X12
 
 
-def test_nothing_stands_below_its_own_kind() -> None:
+def test_a_segment_is_never_nested_under_its_own_tag() -> None:
     lines = X12.replace("N1*ST*Halle~N4*Halle~", "N1*A~N1*B~")
     first, _ = values(lines, layout={"below": {"N1": ["N1", "BEG"], "BEG": ["N1"]}})
     assert [segment["tag"] for segment in first["segments"]] == ["BEG", "PO1"]
@@ -188,7 +188,7 @@ def test_nothing_stands_below_its_own_kind() -> None:
         ("~IEA", "~GE*1~IEA", "GE*1", "segment 14 (GE): the trailer has no matching header"),
     ],
 )
-def test_what_does_not_fit_is_told_with_the_place_of_its_segment(
+def test_an_invalid_segment_is_reported_with_its_position(
     old: str, new: str, at: str, reason: str
 ) -> None:
     content = X12.replace(old, new, 1)
@@ -415,7 +415,7 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
         ),
     ],
 )  # fmt: skip
-def test_what_cannot_be_written_is_told_with_its_place(row: Any, place: str) -> None:
+def test_an_unwritable_document_is_reported_with_its_location(row: Any, place: str) -> None:
     with pytest.raises(StepError, match=place):
         written([row])
 

@@ -120,7 +120,7 @@ def test_dates_and_times_are_iso_texts(value: Any, form: str, told: str) -> None
     assert values(a_book(["at"], [value], form=form)) == [{"at": told}]
 
 
-def test_a_line_end_inside_of_a_cell_is_no_word() -> None:
+def test_an_escaped_line_break_in_a_cell_is_decoded() -> None:
     assert values(a_book(["a"], ["Halle_x000D_\nSaale"])) == [{"a": "Halle\r\nSaale"}]
 
 
@@ -358,7 +358,7 @@ def test_a_formula_has_the_result_that_was_saved() -> None:
     assert values(packed.getvalue()) == [{"sum": 42, "text": "there"}]
 
 
-def test_what_a_file_says_of_its_extent_does_not_cut_rows_off() -> None:
+def test_a_wrong_declared_dimension_does_not_cut_rows_off() -> None:
     book = changed(a_book(["a"], [1], [2]), SHEET, 'ref="A1:A3"', 'ref="A1:A2"')
     assert values(book) == [{"a": 1}, {"a": 2}]
 
@@ -448,7 +448,7 @@ def test_rows_without_end_are_not_waited_for() -> None:
         ("</row>", "", "invalid Excel file: mismatched tag"),
     ],
 )
-def test_what_is_odd_is_refused(old: str, new: str, told: str) -> None:
+def test_a_malformed_or_unsupported_sheet_is_refused(old: str, new: str, told: str) -> None:
     with pytest.raises(UnreadableInput, match=told):
         read_records(changed(a_book(["a"], [1]), SHEET, old, new))
 
@@ -494,7 +494,7 @@ def written(value: Any, **layout: Any) -> bytes:
     return write(value, "excel", layout=read_layout("excel", layout))
 
 
-def test_what_is_written_is_read_again_and_a_text_stays_one() -> None:
+def test_written_rows_are_read_back_and_strings_stay_strings() -> None:
     rows = [
         {"a": text, "b": number}
         for text, number in [
@@ -546,7 +546,7 @@ def test_equal_documents_give_equal_bytes() -> None:
         ([1], "", "cannot write the field a"),
     ],
 )
-def test_what_excel_would_change_is_a_data_error(value: Any, kind: str, told: str) -> None:
+def test_a_value_that_excel_would_change_is_a_data_error(value: Any, kind: str, told: str) -> None:
     with pytest.raises(StepError, match=told) as raised:
         written([{"a": value}], **({"kinds": {"a": kind}} if kind else {}))
     assert raised.value.error_class is ErrorClass.DATA

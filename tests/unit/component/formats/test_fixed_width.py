@@ -132,7 +132,7 @@ def test_widths_count_characters_and_a_nul_is_one() -> None:
         (3, "format fixed_width requires each document to be an object"),
     ],
 )
-def test_what_has_no_room_is_an_error_of_the_document(value: Any, told: str) -> None:
+def test_a_value_that_does_not_fit_its_column_is_a_step_error(value: Any, told: str) -> None:
     with pytest.raises(StepError, match=told):
         written(value)
 
@@ -163,7 +163,7 @@ NUMBER = st.integers(-9_999, 99_999).map(lambda cents: f"{cents / 100:.2f}")
         max_size=4,
     )
 )
-def test_what_is_written_is_read_back(rows: list[dict[str, str]]) -> None:
+def test_written_rows_are_read_back(rows: list[dict[str, str]]) -> None:
     assert read_outcomes(written(rows)) == [
         row | {"amount": "0.00" if row["amount"] == "-0.00" else row["amount"]} for row in rows
     ]

@@ -44,7 +44,7 @@ def of_query(query: str) -> bytes:
         return Path(file.name).read_bytes()
 
 
-def test_what_is_written_is_read_again() -> None:
+def test_written_rows_are_read_back() -> None:
     rows = [
         {"name": "Ann", "n": 1, "x": 0.5, "ok": True, "lines": [{"a": "ü"}, None]},
         {"name": "Bob", "n": None, "x": None, "ok": False, "lines": []},
@@ -135,7 +135,7 @@ def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.Mon
     assert raised.value.error_code == "missing_library"
 
 
-def test_it_reaches_no_other_file(tmp_path: Path) -> None:
+def test_the_database_has_no_access_to_files_or_urls(tmp_path: Path) -> None:
     (other := tmp_path / "other.txt").write_text("secret")
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
@@ -160,7 +160,9 @@ def test_it_reaches_no_other_file(tmp_path: Path) -> None:
         ([{}], {}, "requires at least one column"),
     ],
 )
-def test_what_does_not_fit_is_a_data_error(rows: Any, columns: Any, told: str) -> None:
+def test_a_value_that_does_not_fit_its_column_type_is_a_data_error(
+    rows: Any, columns: Any, told: str
+) -> None:
     with pytest.raises(StepError, match=told) as raised:
         written(rows, **columns)
     assert raised.value.error_class is ErrorClass.DATA

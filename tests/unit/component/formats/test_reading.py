@@ -65,7 +65,7 @@ def test_a_quoted_field_goes_over_line_ends_and_lines_are_still_counted() -> Non
     ]
 
 
-def test_a_quote_inside_a_plain_field_is_a_letter() -> None:
+def test_a_quote_inside_an_unquoted_field_is_an_ordinary_character() -> None:
     assert valid_values(b'a,b\n5" pipe,1\n6" pipe,2\n') == [
         {"a": '5" pipe', "b": "1"},
         {"a": '6" pipe', "b": "2"},
@@ -73,7 +73,7 @@ def test_a_quote_inside_a_plain_field_is_a_letter() -> None:
 
 
 @pytest.mark.parametrize("format_", ["csv", "json_lines"])
-def test_of_a_record_over_the_bound_nothing_is_taken_for_another(format_: str) -> None:
+def test_no_part_of_an_oversized_record_is_read_as_another_record(format_: str) -> None:
     row = {"csv": b"x,1\n", "json_lines": b"[1]\n"}[format_]
     content = row + b"y" * 50 + row + row
     header = b"a,b\n" if format_ == "csv" else b""
@@ -148,7 +148,7 @@ def test_gzip_members_in_any_pieces_give_their_content(
 
 
 @given(st.lists(st.tuples(CELL, CELL), max_size=8), st.integers(1, 30))
-def test_what_the_csv_module_writes_is_read_back(rows: list[tuple[str, str]], size: int) -> None:
+def test_output_of_the_csv_module_is_read_back(rows: list[tuple[str, str]], size: int) -> None:
     out = io.StringIO()
     writer = csv.writer(out, quoting=csv.QUOTE_ALL)
     writer.writerow(["a", "b"])

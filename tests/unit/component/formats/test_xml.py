@@ -198,7 +198,7 @@ def bomb(inner: bytes) -> bytes:
         (b"<?xml version='1.0' encoding='none'?><a/>", "invalid XML: line 1: Unsupported encoding"),
     ],
 )  # fmt: skip
-def test_what_could_harm_or_lose_something_is_unreadable(content: bytes, reason: str) -> None:
+def test_unsafe_or_lossy_xml_is_unreadable(content: bytes, reason: str) -> None:
     with pytest.raises(UnreadableInput, match=reason):
         read_outcomes(content, {"record": "a"})
 
@@ -245,7 +245,7 @@ def test_a_piece_without_a_tag_is_given_up_before_it_fills_the_memory(
 @pytest.mark.parametrize(
     ("record", "good"), [("b", 20_000), ("all/b/c", 20_000), ("d", 0), ("all", 0)]
 )
-def test_what_is_done_with_leaves_the_tree(
+def test_processed_elements_are_removed_from_the_tree(
     monkeypatch: pytest.MonkeyPatch, record: str, good: int
 ) -> None:
     """With records, without any, and in one that is too long."""
@@ -313,7 +313,7 @@ def test_namespaces_are_written_as_declared() -> None:
         ({"c": 1, "d": 2}, "a.d: this element is not listed in layout.order.a"),
     ],
 )
-def test_what_cannot_be_written_is_an_error_of_the_document(rows: Any, reason: str) -> None:
+def test_an_unwritable_document_is_a_step_error(rows: Any, reason: str) -> None:
     with pytest.raises(StepError, match=reason):
         written(rows, {"record": "a", "order": {"a": ["b", "c", "b c", "q:b", "é"]}}, "ascii")
 
@@ -363,7 +363,7 @@ ELEMENT = st.recursive(
 
 @settings(deadline=None)
 @given(st.lists(ELEMENT, max_size=4), st.sampled_from(["utf-8", "windows-1252"]))
-def test_what_is_written_is_read_back(rows: list[Any], charset: str) -> None:
+def test_written_rows_are_read_back(rows: list[Any], charset: str) -> None:
     assert values(written(rows, charset=charset)) == rows
 
 

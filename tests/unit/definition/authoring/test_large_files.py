@@ -31,24 +31,24 @@ def test_a_step_that_needs_the_whole_list_of_a_large_file_is_doubted() -> None:
     assert lint_warnings(READ % "" + SPLIT + SORT) == []
 
 
-def test_rounds_that_hand_on_the_records_of_a_large_file_are_doubted() -> None:
+def test_a_foreach_that_outputs_the_records_of_a_large_file_gets_a_warning() -> None:
     assert lint_warnings(LARGE + SPLIT + EACH % ("", "") + SORT) == [(2, GATHERS)]
     assert lint_warnings(READ % "" + SPLIT + EACH % ("", "") + SORT) == []
 
 
 @pytest.mark.parametrize("written", [", hand_on: false", ", hand_on: true"])
-def test_who_has_decided_what_rounds_hand_on_is_not_asked(written: str) -> None:
+def test_an_explicit_hand_on_setting_gets_no_warning(written: str) -> None:
     assert lint_warnings(LARGE + SPLIT + EACH % (written, "")) == []
 
 
-def test_rounds_that_aggregate_hand_on_little() -> None:
+def test_a_foreach_that_aggregates_gets_no_warning() -> None:
     assert (
         lint_warnings(LARGE + SPLIT + EACH % ("", ", {id: t, type: aggregate, count: n}") + SORT)
         == []
     )
 
 
-def test_what_stands_in_a_block_is_looked_at_once() -> None:
+def test_steps_inside_a_block_are_checked_once() -> None:
     steps = "".join(f"    {line}\n" for line in (LARGE + SPLIT + SORT).splitlines())
     caught = "  catch: [{steps: [{id: l, type: log, message: a}]}]\n"
     block = f"- id: b\n  type: try\n  each: false\n{caught}  body:\n{steps}"

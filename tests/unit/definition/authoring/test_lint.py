@@ -48,12 +48,12 @@ def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
     assert "5:54 no test case or earlier step provides the field amuont" in result
 
 
-def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
+def test_an_unquoted_string_gets_a_hint_to_quote_it() -> None:
     (result,) = lint_warnings("- {id: a, type: map, to: {state: accepted}}")
     assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in result
 
 
-def test_nothing_is_said_where_any_field_may_be() -> None:
+def test_no_field_warning_is_given_when_the_fields_are_unknown() -> None:
     steps = """\
 - {id: a, type: map, to: "$"}
 - {id: b, type: log, message: "${whatever}"}
@@ -91,14 +91,14 @@ def test_fields_of_all_paths_are_known_behind_them_and_rows_where_they_match(mat
     assert [one.where for one in found.warnings] == ["steps[1].set.year"]
 
 
-def test_what_others_of_the_list_match_may_have_any_field() -> None:
+def test_a_join_with_others_may_read_any_field() -> None:
     assert (
         lint_warnings("- {id: a, type: join, others: amount > 1, by: amount, set: {b: whatever}}")
         == []
     )
 
 
-def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
+def test_fields_set_in_a_parallel_path_are_unavailable_after_it() -> None:
     steps = """\
 - id: both
   type: parallel
@@ -134,7 +134,7 @@ def test_an_effect_wants_a_timeout_and_a_verify() -> None:
     assert lint_warnings("- {id: ask, type: http.request, connection: desk}") == []
 
 
-def test_what_a_step_takes_no_notice_of_is_told() -> None:
+def test_an_option_without_effect_on_its_step_gets_a_warning() -> None:
     steps = """\
 - id: a
   type: try
@@ -183,7 +183,7 @@ def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail
     assert lint_warnings("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
 
 
-def test_what_the_paths_made_is_a_field_behind_them() -> None:
+def test_the_into_field_of_parallel_is_available_after_it() -> None:
     paths = "paths: {a: [{id: b, type: log, message: c}]}"
     steps = (
         f"- {{id: all, type: parallel, into: found, {paths}}}\n- {{id: d, type: filter, if: %s}}"
@@ -287,7 +287,7 @@ def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
     assert told("{into: found}, rows: all") == told("replace") == []
 
 
-def test_a_repeat_is_done_by_what_its_round_hands_on() -> None:
+def test_until_can_read_the_fields_that_the_iteration_outputs() -> None:
     steps = """\
 - id: r
   type: repeat

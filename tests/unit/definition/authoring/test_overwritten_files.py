@@ -55,7 +55,7 @@ def test_records_with_files_of_their_own_are_not() -> None:
     assert not is_warned_about(SPLIT + WRITE % "${$properties.name}.json")
 
 
-def test_one_document_may_have_any_name() -> None:
+def test_a_fixed_file_name_for_a_single_document_gets_no_warning() -> None:
     assert not is_warned_about(WRITE % "out.csv")
     assert not is_warned_about(QUERY % "all" + WRITE % "out.csv")
     assert not is_warned_about(

@@ -48,7 +48,7 @@ def test_choices_of_an_approval_are_sound(fields: str, told: str) -> None:
 
 
 @pytest.mark.parametrize("field", ["effect: once", "effect_key: id"])
-def test_what_waits_for_an_execution_takes_no_other_effect(field: str) -> None:
+def test_a_waiting_dispatch_accepts_no_effect_settings(field: str) -> None:
     assert validation_errors(f"type: dispatch, process: other, {field}, verify: {{}}") != []
     (fault,) = validation_errors(f"type: dispatch, process: other, wait: true, {field}")
     assert "has no effect with `wait: true`" in fault

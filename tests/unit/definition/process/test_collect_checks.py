@@ -19,7 +19,7 @@ def parsed(steps: str, options: str = "{}") -> Any:
     return parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), processes=called)
 
 
-def test_its_timeout_is_that_of_the_list_and_not_of_a_request() -> None:
+def test_the_collect_timeout_applies_to_the_list_and_not_to_the_request() -> None:
     (step,) = parsed(COLLECT).definition.steps
     assert step.config.duration_ms("timeout") == 7_200_000
     assert step.timeout_ms == Limits().operation_timeout_default_ms
@@ -33,7 +33,7 @@ def test_its_timeout_is_that_of_the_list_and_not_of_a_request() -> None:
         "{id: open, type: call, process: inner}",
     ],
 )
-def test_it_stands_among_the_steps_of_the_process(steps: str) -> None:
+def test_collect_must_be_a_top_level_step(steps: str) -> None:
     result = " ".join(str(finding) for finding in parsed(steps).findings)
     assert "collect must be a top-level step of the process" in result
 

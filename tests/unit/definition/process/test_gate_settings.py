@@ -15,7 +15,7 @@ def with_gate(text: str) -> dict[str, bytes]:
     return {**FILES, _FILE: head + text.encode()}
 
 
-def test_a_gate_is_told_to_the_cluster_and_to_the_worker() -> None:
+def test_breaker_rate_and_concurrency_settings_reach_the_cluster_and_the_worker() -> None:
     files = with_gate(
         "breaker: {failures: 5, within: 30s, open: 60s}\nrate: {limit: 50, per: 1s, burst: 10}\n"
         "at_once: 20\n"
@@ -29,7 +29,7 @@ def test_a_gate_is_told_to_the_cluster_and_to_the_worker() -> None:
     assert opened.connections["airline-desk"].gate == policy
 
 
-def test_a_connection_without_a_gate_is_told_too_so_that_an_old_one_ends() -> None:
+def test_a_connection_without_limits_gets_an_empty_policy_that_replaces_an_old_one() -> None:
     gates = build(FILES, "dev", REGISTRY).versions[0].options.gates
     assert GatePolicy("airline-desk") in gates
     assert not any(policy.is_gated for policy in gates)
@@ -51,7 +51,7 @@ def test_a_connection_without_a_gate_is_told_too_so_that_an_old_one_ends() -> No
         ("at_once: 0", "at_once: must be from 1 to 1000"),
     ],
 )
-def test_a_gate_that_is_not_whole_is_a_finding(text: str, what: str) -> None:
+def test_incomplete_or_invalid_limit_settings_are_a_finding(text: str, what: str) -> None:
     findings = "\n".join(format_findings(build(with_gate(f"{text}\n"), "dev", REGISTRY).findings))
     assert what in findings
     assert _FILE in findings

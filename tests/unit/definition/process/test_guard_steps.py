@@ -31,7 +31,7 @@ def built(steps: str, gate: str = "", options: str = "{}") -> tuple[list[str], l
 
 
 @pytest.mark.parametrize("inside", [ASK, "{id: open, type: call, process: c}"])
-def test_the_cluster_hears_of_the_gate_of_all_that_is_sent_inside(inside: str) -> None:
+def test_a_guard_policy_is_deployed_for_direct_and_called_requests(inside: str) -> None:
     faults, gates = built(guard(inside))
     assert faults == []
     assert PARTNER in gates
@@ -43,7 +43,7 @@ def test_a_guard_may_bound_how_many_are_under_way_beside_a_rate_of_the_connectio
     assert GatePolicy("guard:partner", at_once=3) in gates
 
 
-def test_what_sends_nothing_and_what_is_outside_has_no_gate() -> None:
+def test_a_guard_without_requests_inside_deploys_no_policy() -> None:
     steps = f"{guard('{id: note, type: log, message: a}')}, {ASK}"
     assert built(steps) == ([], [GatePolicy("d")])
 
@@ -67,12 +67,14 @@ OTHER = guard(ASK.replace("ask", "other"), "rate: {limit: 6, per: 1s}").replace(
         (guard(gate="rate: {limit: 5, per: 1s, more: 1}"), "", "unknown field more"),
     ],
 )
-def test_what_does_not_go_together_is_a_fault(steps: str, gate: str, what: str) -> None:
+def test_conflicting_guard_settings_are_a_validation_error(
+    steps: str, gate: str, what: str
+) -> None:
     faults, _ = built(steps, gate)
     assert what in " ".join(faults)
 
 
-def test_a_breaker_of_the_connection_stands_beside_the_rate_of_the_guard() -> None:
+def test_a_connection_breaker_can_be_combined_with_a_guard_rate() -> None:
     breaker = "breaker: {failures: 3, within: 60s, open: 2s}"
     faults, gates = built(guard(), breaker)
     assert (faults, len(gates)) == ([], 2)

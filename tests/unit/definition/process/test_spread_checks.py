@@ -52,7 +52,7 @@ def test_a_step_of_the_whole_execution_is_refused_however_deep(step: str, why: s
     assert [expected in each for each in found] == [True], found
 
 
-def test_it_is_refused_in_a_called_process_too() -> None:
+def test_an_await_under_spread_is_refused_in_a_called_process_too() -> None:
     files = {
         "processes/p.yaml": "molecule: 1\nprocess: p\nsteps:\n"
         f"  - {EACH % '{id: c, type: call, process: q}'}\n",
@@ -80,7 +80,7 @@ def test_nothing_is_spread_in_verify_nor_in_a_volatile_process() -> None:
     )
 
 
-def test_a_try_whose_documents_fail_alone_stands_inside() -> None:
+def test_a_try_with_each_is_allowed_inside_spread_but_not_around_it() -> None:
     caught = f"catch: [{{steps: [{LOG}]}}]"
     around = f"{{id: t, type: try, each: true, body: [{EACH % LOG.replace('l,', 'k,')}], {caught}}}"
     (found,) = format_findings(with_steps(f"  [{around}]").findings)

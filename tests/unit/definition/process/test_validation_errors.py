@@ -157,7 +157,7 @@ def test_all_faults_of_a_process_are_found_at_once_with_place_and_hint() -> None
         ),
     ],
 )
-def test_a_fault_is_told(steps: str, what: str) -> None:
+def test_an_invalid_step_is_reported_with_its_line(steps: str, what: str) -> None:
     findings = with_steps(steps).findings
     assert any(what in str(finding) for finding in findings), format_findings(findings)
     assert all(finding.line >= 5 for finding in findings)

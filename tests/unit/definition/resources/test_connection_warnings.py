@@ -38,7 +38,9 @@ def build_warnings(connector: str, step: str, settings: str, options: str = "{}"
         ("{url: 'sqlite:////srv/a.db'}", False),
     ],
 )
-def test_postgresql_that_takes_whoever_answers(settings: str, *, is_told: bool) -> None:
+def test_postgresql_without_server_verification_gets_a_warning(
+    settings: str, *, is_told: bool
+) -> None:
     assert [
         "does not verify the database server" in one for one in build_warnings("sql", SQL, settings)
     ] == [True] * is_told

@@ -3,7 +3,7 @@
 from molecule.definition.resources import environment_export
 
 
-def test_it_reads_like_what_people_write() -> None:
+def test_the_export_looks_like_hand_written_yaml() -> None:
     settings = {
         "environment": "prod",
         "values": {"site": "A", "zones": ["a", "b"]},

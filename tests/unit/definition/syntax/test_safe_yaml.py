@@ -78,7 +78,7 @@ def test_a_key_that_stands_twice_names_both_lines_and_all_are_found() -> None:
         (b"a: \xff", "not valid UTF-8"),
     ],
 )
-def test_what_is_refused_says_why(text: str | bytes, what: str) -> None:
+def test_refused_yaml_is_reported_with_its_reason(text: str | bytes, what: str) -> None:
     assert what in load_errors(text)[0].what
 
 
@@ -115,7 +115,7 @@ def test_size_and_events_are_bounded() -> None:
     )
 
 
-def test_more_faults_than_the_bound_end_with_a_word_about_it() -> None:
+def test_findings_over_the_limit_end_with_a_truncation_message() -> None:
     text = "".join(f"a{n}: 1\na{n}: 1\n" for n in range(20))
     found = load_errors(text, Limits(findings_max=5))
     assert len(found) == 6

@@ -8,7 +8,7 @@ from molecule.definition.syntax import type_suggestions, unsupported_features
 REGISTRY = discover(extensions=False)
 
 
-def test_steps_and_triggers_of_other_tools_are_told_by_our_name() -> None:
+def test_type_names_of_other_tools_get_our_name_as_a_hint() -> None:
     text = """\
 molecule: 1
 process: p
@@ -28,7 +28,7 @@ steps:
     ]
 
 
-def test_each_word_leads_to_one_name_that_exists() -> None:
+def test_each_alias_maps_to_one_existing_type() -> None:
     for names, known in (
         (type_suggestions.STEPS, set(REGISTRY.steps) | unsupported_features.STEPS),
         (type_suggestions.TRIGGERS, set(REGISTRY.triggers) | unsupported_features.TRIGGERS),

@@ -31,7 +31,7 @@ def crash_after_first(step: str) -> Crash:
     return crash
 
 
-def test_beside_a_doubt_no_document_has_its_effect_alone_and_again_with_the_others() -> None:
+def test_a_combined_effect_has_the_same_content_after_a_doubt_and_a_crash() -> None:
     process = a_process("""
 steps:
   - id: tell
@@ -79,7 +79,7 @@ steps:
 
 
 @pytest.mark.parametrize("steps", RACES.values(), ids=RACES)
-def test_what_ended_first_is_the_same_for_the_next_owner(steps: str) -> None:
+def test_the_winner_of_a_race_is_the_same_for_the_next_owner(steps: str) -> None:
     process = a_process(steps)
     for seed in SEEDS:
         execution = Execution(
@@ -104,7 +104,7 @@ class Slow(Execution):
         return event
 
 
-def test_what_took_too_long_once_is_not_found_otherwise_behind_an_effect() -> None:
+def test_a_timeout_before_an_effect_is_not_decided_differently_after_a_crash() -> None:
     process = a_process("""
 steps:
   - id: all

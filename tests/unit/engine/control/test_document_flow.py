@@ -122,7 +122,7 @@ steps:
     ]
 
 
-def test_what_descends_from_a_split_document_sees_its_parent() -> None:
+def test_a_descendant_of_a_split_document_sees_its_parent() -> None:
     process = a_process("""
 steps:
   - {id: read, type: target.read}
@@ -213,7 +213,7 @@ def test_an_unordered_foreach_loses_and_doubles_nothing_whatever_the_crashes() -
         assert sorted(document.value["n"] for document in finish.documents) == [1, 2, 3]
 
 
-def test_what_a_word_under_way_holds_needs_no_other_one() -> None:
+def test_steps_covered_by_a_commit_in_flight_need_no_further_commit() -> None:
     """Local steps between two effects are done before the checkpoint of the first is committed."""
     process = a_process("""
 steps:

@@ -70,7 +70,7 @@ def test_a_branch_begins_a_path_when_the_one_before_has_ended() -> None:
 
 
 @pytest.mark.parametrize("kind", ["branch", "parallel"])
-def test_take_hands_on_what_one_path_handed_on(kind: str) -> None:
+def test_take_outputs_the_documents_of_one_path(kind: str) -> None:
     process = a_process(two(kind, more="take: one\n    when: n < 3"))
     execution = Execution(process, documents({"n": 3}, {"n": 1}, {"n": 2}))
     execution.run()
@@ -92,7 +92,7 @@ def test_killed_at_any_point_each_effect_is_seen_once(kind: str) -> None:
             assert set(execution.target.keys()) >= {"e1/after/0", "e1/after/1"}
 
 
-def test_one_path_in_doubt_lets_the_other_go_on_and_waits_before_what_follows() -> None:
+def test_a_path_in_doubt_blocks_later_steps_but_not_the_other_path() -> None:
     target = Target(failures={"all/a": [(UNKNOWN, True)]})
     process = a_process(two("parallel", verify=False))
     execution = Execution(process, documents({"n": 1}, {"n": 2}), target=target)
@@ -350,7 +350,7 @@ def gathers(kind: str, *, verify: bool = True) -> str:
 
 
 @pytest.mark.parametrize("kind", ["branch", "parallel"])
-def test_what_the_paths_made_becomes_a_field_of_the_document(kind: str) -> None:
+def test_into_stores_the_results_of_the_paths_in_a_field(kind: str) -> None:
     process = a_process(gathers(kind))
     for point in range(30):
         crash = at_points({point})
@@ -380,7 +380,7 @@ def test_a_value_without_fields_is_refused_before_anything_begins() -> None:
     assert (finish.failure.code, finish.failure.step) == ("data", "ask")
 
 
-def test_of_paths_that_were_left_nothing_is_gathered() -> None:
+def test_abandoned_paths_add_nothing_to_the_result() -> None:
     process = a_process("""
 steps:
   - id: ask

@@ -41,14 +41,14 @@ def due_times(execution: Execution) -> list[int]:
     return [end - start for start, end in zip([NOW_MS, *ends], ends, strict=False)]
 
 
-def test_it_looks_again_with_what_came_in_and_hands_on_what_the_last_round_did() -> None:
+def test_repeat_starts_each_iteration_from_its_input_and_outputs_the_last_result() -> None:
     execution = an_execution(POLL)
     finish = execution.run()
     assert [(d.id, d.value) for d in finish.documents] == [("0.0", {"n": 1, "seen": 3})]
     assert execution.target.keys() == ["e1/put/0.0"]
 
 
-def test_its_delay_holds_no_slot_and_ends_the_attempt() -> None:
+def test_a_repeat_delay_ends_the_attempt_and_holds_no_slot() -> None:
     execution = an_execution(POLL)
     execution.run()
     assert execution.attempts == 3
@@ -100,7 +100,7 @@ def test_on_error_lets_what_came_in_go_on() -> None:
     assert (document.value, document.properties["error"]["code"]) == ({"n": 1}, "repeat_max")
 
 
-def test_when_its_time_is_over_it_looks_once_more() -> None:
+def test_repeat_runs_a_last_iteration_at_its_timeout() -> None:
     timed = POLL.replace("delay: 1h", "delay: 1h\n    timeout: 90m")
     execution = an_execution(timed.replace(">= 3", ">= 9"))
     finish = execution.run()
@@ -111,7 +111,7 @@ def test_when_its_time_is_over_it_looks_once_more() -> None:
     assert an_execution(timed).run().state is COMPLETED
 
 
-def test_it_goes_on_after_all_nodes_were_down_for_longer_than_its_time() -> None:
+def test_repeat_resumes_after_an_outage_longer_than_its_timeout() -> None:
     timed = POLL.replace("delay: 1h", "delay: 1h\n    timeout: 90m").replace(">= 3", ">= 2")
     before = an_execution(timed)
     assert before.attempt().state is WAITING
@@ -132,7 +132,7 @@ def test_a_round_that_hands_on_nothing_is_not_the_last() -> None:
     assert [d.value["seen"] for d in an_execution(steps).run().documents] == [3]
 
 
-def test_it_is_done_when_the_condition_holds_for_all_documents() -> None:
+def test_repeat_ends_when_the_condition_holds_for_all_documents() -> None:
     steps = """
   - id: poll
     type: repeat
@@ -151,7 +151,7 @@ def test_a_condition_that_is_no_condition_is_an_error_of_class_data() -> None:
     assert (finish.failure.error_class, finish.failure.step) == (ErrorClass.DATA, "poll")
 
 
-def test_a_document_that_failed_alone_or_was_handed_back_is_in_no_later_round() -> None:
+def test_a_dead_lettered_or_returned_document_is_in_no_later_iteration() -> None:
     steps = """
   - id: poll
     type: repeat
@@ -183,7 +183,7 @@ def test_each_round_sees_its_own_parents_and_so_do_steps_behind_the_last() -> No
     assert [d.value for d in an_execution(steps).run().documents] == [{"was": 3, "still": 3}]
 
 
-def test_what_is_kept_does_not_grow_with_the_rounds() -> None:
+def test_the_checkpoint_does_not_grow_with_the_iterations() -> None:
     steps = """
   - id: poll
     type: repeat
@@ -256,7 +256,7 @@ def scenario_execution(crash: Crash) -> Execution:
     return Execution(SCENARIO, documents({"n": 1}, {"n": 2}), crash=crash)
 
 
-def test_killed_at_every_single_point_each_round_tells_once() -> None:
+def test_each_iteration_sends_its_once_effect_once_wherever_it_crashes() -> None:
     points = 0
     while True:
         passed, hit = 0, False

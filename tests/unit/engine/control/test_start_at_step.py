@@ -159,7 +159,7 @@ def request_redrive(
 @pytest.mark.parametrize(
     ("step", "whole"), [("both/one", "both"), ("safe/four", "safe"), ("gone", "no step gone")]
 )
-def test_where_it_cannot_begin_is_said_with_where_it_can(step: str, whole: str) -> None:
+def test_an_invalid_start_step_is_refused_with_the_enclosing_step(step: str, whole: str) -> None:
     with pytest.raises(InvalidInput, match=whole):
         request_redrive(step, step)
 
@@ -206,7 +206,7 @@ steps:
         start_at_step.check_redrive(process.definition, redrive_request(letter))
 
 
-def test_what_ran_at_last_for_a_document_that_failed_is_not_repeated_unasked() -> None:
+def test_a_redrive_that_would_repeat_a_finally_effect_is_refused() -> None:
     steps = """
   - id: safe
     type: try
@@ -228,7 +228,7 @@ def test_an_effect_that_failed_and_may_have_happened_asks_too(error: tuple[str, 
         request_redrive("pay", "pay", error=error)
 
 
-def test_a_result_without_a_place_is_told_of_an_effect_that_is_done() -> None:
+def test_a_redrive_is_refused_when_only_the_output_of_a_sent_effect_failed() -> None:
     steps = "  - {id: bad, type: target.tell, output: {into: found}, on_error: dead_letter}"
     execution = Execution(a_process(f"steps:\n{steps}"), documents("no object"))
     execution.run()
@@ -268,7 +268,7 @@ def test_a_document_does_not_go_on_behind_what_was_taken_back(shape: str) -> Non
     )  # somebody named the step
 
 
-def test_a_caught_failure_may_have_taken_back_what_a_letter_inside_needs() -> None:
+def test_a_redrive_inside_a_compensated_try_is_refused() -> None:
     process = a_process(f"""
 steps:
   - {{id: early, type: target.tell, undo: [{{id: off, type: target.put}}]}}

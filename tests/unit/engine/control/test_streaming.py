@@ -38,7 +38,7 @@ def test_a_bad_record_is_kept_apart_with_file_line_and_column() -> None:
     assert execution.target.keys() == ["e1/each/put/0.0", "e1/each/put/0.3"]
 
 
-def test_what_is_no_such_file_fails_as_a_whole() -> None:
+def test_an_invalid_header_fails_the_whole_execution() -> None:
     ended = stored(EACH, "a,a\n1,2\n").run()
     assert ended.failure is not None
     assert (ended.failure.step, ended.state) == ("rows", ExecutionState.FAILED)
@@ -84,7 +84,7 @@ def test_other_steps_refuse_stored_bytes_and_say_what_to_do() -> None:
         assert message in ended.failure.message
 
 
-def test_as_a_result_it_is_told_by_name_and_size() -> None:
+def test_a_stored_file_in_the_result_shows_its_name_and_size() -> None:
     ended = stored("steps: [{id: note, type: log, message: read}]", "a\n1\n").run()
     assert [one.value for one in ended.documents] == [{"name": "rows.csv", "size_bytes": 4}]
 

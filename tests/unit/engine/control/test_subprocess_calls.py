@@ -75,7 +75,7 @@ def test_a_doubt_inside_a_called_process_stops_only_its_document() -> None:
 @pytest.mark.parametrize(
     ("value", "step"), [({"m": 1}, "price/input-schema"), ({"n": 11}, "price/returns-schema")]
 )
-def test_what_does_not_fit_the_schemas_fails_the_call(value: object, step: str) -> None:
+def test_a_schema_violation_fails_the_call(value: object, step: str) -> None:
     process = a_process(ORDER, called={"price": PRICE})
     finish = Execution(process, documents(value)).run()
     assert finish.failure is not None
@@ -106,7 +106,7 @@ steps:
     assert values(execution) == [{"caught": 1}, {"caught": 2}]
 
 
-def test_what_was_handed_back_is_not_caught_inside_the_called_process() -> None:
+def test_a_returned_document_is_not_caught_inside_the_called_process() -> None:
     process = a_process(
         ORDER,
         called={
@@ -162,7 +162,7 @@ steps:
         assert execution.target.step_counts()["tell"] == 2
 
 
-def test_what_a_called_process_hands_back_may_become_a_field() -> None:
+def test_into_stores_the_result_of_a_called_process_in_a_field() -> None:
     order = ORDER.replace("process: price}", "process: price, into: price, when: n < 9}")
     process = a_process(order, called={"price": PRICE})
     given = documents({"n": 1}, {"n": 9}, {"n": 0}, {"n": 2})
@@ -192,7 +192,7 @@ steps: [{id: parts, type: split, path: of}]
     assert result == [[1, 2], None, 3]
 
 
-def test_what_is_refused_before_a_call_goes_on_as_on_error_says() -> None:
+def test_a_document_refused_before_a_call_follows_on_error() -> None:
     order = "steps: [{id: price, type: call, process: price, into: price, on_error: %s}]"
     for on_error, left in (("continue", [5, {"n": 1, "price": {"n": 10}}]), ("drop", None)):
         process = a_process(order % on_error, called={"price": PRICE})

@@ -133,7 +133,7 @@ def test_a_guard_decides_nothing_about_what_is_undone() -> None:
     assert result == ["few/hotel/unhotel/1", "caught/1"]
 
 
-def test_what_paths_that_are_left_did_is_undone_with_the_rest() -> None:
+def test_effects_of_abandoned_paths_are_compensated_with_the_rest() -> None:
     execution = an_execution(f"""
   - id: safe
     type: try
@@ -295,7 +295,7 @@ def test_each_round_of_a_repeat_is_undone_for_itself() -> None:
     ]
 
 
-def test_how_much_can_be_undone_is_bounded() -> None:
+def test_compensations_per_execution_are_bounded() -> None:
     limits = LIMITS.model_copy(update={"undo_per_execution_max": 2})
     execution = an_execution(
         f"  - {compensable_step('flight')}", *({"n": n} for n in range(5)), limits=limits
@@ -421,7 +421,7 @@ def test_the_timeline_tells_what_was_taken_back() -> None:
     }
 
 
-def test_what_was_undone_is_told_also_behind_a_full_timeline() -> None:
+def test_compensation_is_recorded_even_when_the_timeline_is_full() -> None:
     limits = LIMITS.model_copy(update={"timeline_rows_per_execution_max": 1})
     execution = an_execution(BOOK, limits=limits)
     execution.run()

@@ -16,7 +16,7 @@ from tests.unit.engine.flow.test_compensation import (
 S = ExecutionState
 
 
-def test_what_is_cancelled_while_its_first_effect_is_under_way_is_undone() -> None:
+def test_an_execution_cancelled_during_its_first_effect_is_compensated() -> None:
     recorded = []
 
     def crash(point: str, instruction: Instruction) -> bool:
@@ -36,7 +36,7 @@ def test_what_is_cancelled_while_its_first_effect_is_under_way_is_undone() -> No
     assert received_effects(execution) == ["flight", "flight/unflight"]
 
 
-def test_what_certainly_did_not_happen_is_not_to_be_undone() -> None:
+def test_an_effect_that_definitely_failed_is_not_compensated() -> None:
     target = Target(failures={"safe/flight": [(PERMANENT, False)]})
     caught = "[{steps: [{id: caught, type: log, message: x}]}]"
     execution = an_execution(

@@ -127,7 +127,7 @@ def test_rounds_of_a_foreach_have_empty_documents_of_their_own() -> None:
     assert len(set(execution.target.keys())) == 2
 
 
-def test_what_failed_alone_or_was_handed_back_leaves_no_empty_list() -> None:
+def test_when_empty_does_not_run_after_dead_letters_or_returns_emptied_the_list() -> None:
     failed = """
   - {id: bad, type: raise, code: X, on_error: dead_letter}
   - {id: told, type: map, to: {none: 1}, when_empty: run}
@@ -211,6 +211,6 @@ def test_killed_at_every_single_point_the_empty_document_stays_the_same() -> Non
         ("never", "must be one of run, fail, pass"),
     ],
 )
-def test_a_word_that_means_nothing_here_is_refused(word: str, fault: str) -> None:
+def test_an_invalid_when_empty_value_is_refused(word: str, fault: str) -> None:
     (found,) = with_steps(f"  [{{id: one, type: map, to: {{n: n}}, when_empty: {word}}}]").findings
     assert fault in str(found)

@@ -91,7 +91,7 @@ def test_an_error_that_nobody_handles_fails_the_execution() -> None:
     assert (finish.state, finish.reason) == (S.FAILED, "Y")
 
 
-def test_what_fails_in_the_catch_or_is_raised_again_goes_to_the_one_around_alone() -> None:
+def test_an_error_raised_in_a_catch_reaches_the_outer_try_for_its_document_only() -> None:
     finish = an_execution(f"""
   - id: outer
     type: try
@@ -125,7 +125,7 @@ def test_the_parts_of_a_failed_document_stop_and_it_is_caught_as_it_came() -> No
     assert [body for _, body in execution.target.received] == [b"3", b"4", b"5"]
 
 
-def test_what_was_made_of_several_fails_for_all_of_them() -> None:
+def test_a_failure_of_a_combined_document_is_caught_for_each_of_its_sources() -> None:
     body = f"{BAD}, {{id: all, type: combine}}, {{id: write, type: target.tell}}"
     refused = Target(failures={"safe/write": [(PERMANENT, False)]})
     finish = an_execution(a_try(body), target=refused).run()
@@ -147,7 +147,7 @@ def test_only_what_was_done_for_the_failed_document_is_undone() -> None:
     assert execution.target.keys()[3:] == ["e1/safe/book/unbook/1", "e1/safe/tell/1"]
 
 
-def test_what_went_well_is_still_undone_when_the_execution_fails() -> None:
+def test_documents_that_passed_a_try_are_compensated_when_the_execution_fails() -> None:
     book = "{id: book, type: target.tell, undo: [{id: unbook, type: target.put}]}"
     execution = an_execution(a_try(f"{book}, {BAD}") + "  - {id: no, type: raise, code: Z}")
     assert execution.run().state is S.FAILED

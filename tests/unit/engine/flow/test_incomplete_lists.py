@@ -59,7 +59,7 @@ def test_a_document_that_failed_is_not_taken_for_gone(on_error: str, behind: str
         "{id: few, type: raise, code: X, when: id = 'c2', on_error: drop}",
     ],
 )
-def test_what_the_process_lets_end_is_gone(step: str) -> None:
+def test_a_document_dropped_on_purpose_counts_as_removed(step: str) -> None:
     replica = Replica()
     changes(run_process(replica, "e1", DIFF))
     found = run_process(replica, "e2", f"{step}, {DIFF}")
@@ -68,7 +68,7 @@ def test_what_the_process_lets_end_is_gone(step: str) -> None:
     ]
 
 
-def test_beside_it_another_path_may_lack_one() -> None:
+def test_a_dead_letter_in_another_path_does_not_make_the_list_incomplete() -> None:
     replica = Replica()
     tell = "{id: tell, type: target.put, on_error: dead_letter}"
     steps = f"{{id: both, type: parallel, take: b, paths: {{a: [{tell}], b: [{DIFF}]}}}}"
@@ -79,7 +79,9 @@ def test_beside_it_another_path_may_lack_one() -> None:
 
 
 @pytest.mark.parametrize("on_error", ["fail", "dead_letter"])
-def test_what_a_part_finds_out_in_time_is_not_missing(on_error: str) -> None:
+def test_a_verified_doubt_in_a_part_keeps_the_list_complete_but_a_dead_letter_does_not(
+    on_error: str,
+) -> None:
     """One that was in doubt went on alone there, and came back with the others."""
     verify = "{steps: [{id: ask, type: target.ask, of: each/tell}], done_if: count > 0}"
     tell = f"{{id: tell, type: target.tell, verify: {verify}, on_error: {on_error}}}"
@@ -96,7 +98,7 @@ def test_what_a_part_finds_out_in_time_is_not_missing(on_error: str) -> None:
         assert finish.failure.code == "incomplete"
 
 
-def test_a_letter_is_not_compared_with_the_whole_list_unasked() -> None:
+def test_a_redrive_through_a_diff_step_needs_permission_to_repeat() -> None:
     bad = "{id: bad, type: raise, code: X, on_error: dead_letter}"
     definition = a_process(f"steps: [{bad}, {DIFF}, {{id: put, type: target.put}}]").definition
     asked = RedriveRequest("bad", "bad", "bad", "raised", "X", may_repeat=False)

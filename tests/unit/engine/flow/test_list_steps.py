@@ -22,7 +22,7 @@ steps:
     ]
 
 
-def test_what_goes_by_a_list_step_stands_where_it_stood() -> None:
+def test_a_document_skipped_by_a_list_step_keeps_its_position() -> None:
     steps = "steps: [{id: order, type: sort, when: n != 5, by: {by: n, order: descending}}]"
     execution = Execution(a_process(steps), documents(*({"n": n} for n in (1, 5, 2, 3))))
     found = [document.value["n"] for document in execution.run().documents]
@@ -64,9 +64,7 @@ SORT = "{id: order, type: sort, by: n}"
         ("type: decision, if: n > 2, then: [{id: l, type: log, message: x}]", [4, 3, 1, 2]),
     ],
 )
-def test_what_was_sorted_inside_of_a_block_stays_so_behind_it(
-    block: str, expected: list[int]
-) -> None:
+def test_a_sort_inside_a_block_persists_after_it(block: str, expected: list[int]) -> None:
     called = {"sorts": f"trigger: {{type: called}}\nsteps: [{SORT}]"}
     process = a_process(f"steps: [{{id: block, {block}}}]", called=called)
     for seed in range(3):
@@ -74,7 +72,7 @@ def test_what_was_sorted_inside_of_a_block_stays_so_behind_it(
         assert [document.value["n"] for document in execution.run().documents] == expected
 
 
-def test_what_is_caught_or_handed_back_alone_is_put_between_what_was_sorted() -> None:
+def test_a_caught_or_returned_document_is_merged_into_the_sorted_list() -> None:
     steps = f"""
 steps:
   - id: safe
@@ -92,7 +90,7 @@ steps:
     assert [document.value["n"] for document in finish.documents] == [3, 1, 2, 4]
 
 
-def test_what_was_handed_back_before_costs_later_rounds_nothing() -> None:
+def test_returned_documents_do_not_slow_down_later_iterations() -> None:
     """Else a list of some ten thousand documents takes hours."""
     process = a_process("""
 steps:

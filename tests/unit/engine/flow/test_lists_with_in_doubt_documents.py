@@ -36,7 +36,7 @@ def test_a_total_waits_and_the_steps_before_it_do_not(whole: str) -> None:
     assert execution.target.step_counts() == {"tell": 3, "then": 3, "put": 1}
 
 
-def test_it_waits_for_all_of_them_and_not_for_one_that_was_given_up() -> None:
+def test_a_list_step_waits_for_documents_in_doubt_but_not_for_failed_ones() -> None:
     execution = in_doubt(f"{TOLD}, {SUM}", doubts=2)
     execution.answer("e1/tell/1", "done")
     assert execution.run().state is ExecutionState.IN_DOUBT
@@ -45,20 +45,20 @@ def test_it_waits_for_all_of_them_and_not_for_one_that_was_given_up() -> None:
     assert values(execution) == [{"all": 2, "n": 5}]
 
 
-def test_it_waits_for_a_document_that_is_in_doubt_in_a_round() -> None:
+def test_a_list_step_waits_for_a_document_in_doubt_inside_a_foreach() -> None:
     each = "{id: each, type: foreach, steps: [{id: tell, type: target.tell}]}"
     execution = in_doubt(f"{each}, {SUM}", step="each/tell")
     execution.answer("e1/each/tell/0", "not_done")
     assert values(execution) == [{"all": 3, "n": 6}]
 
 
-def test_what_looks_at_each_document_alone_waits_for_nobody() -> None:
+def test_per_document_steps_do_not_wait_for_documents_in_doubt() -> None:
     each = "{id: few, type: filter, if: n > 0}, {id: p, type: target.put}"
     execution = in_doubt(f"{TOLD}, {each}")
     assert execution.target.step_counts() == {"tell": 3, "then": 2, "p": 2}
 
 
-def test_who_waited_since_an_earlier_attempt_sends_its_effect_once() -> None:
+def test_a_document_that_waited_across_attempts_sends_its_effect_once() -> None:
     doubts = {step: [(UNKNOWN, True)] for step in ("a", "b", "c")}
     steps = f"{{id: a, type: target.tell}}, {{id: b, type: target.tell}}, {SUM}"
     process = a_process(f"steps: [{steps}, {{id: c, type: target.tell}}]", max_failed=MaxFailed(1))

@@ -16,7 +16,7 @@ def values(steps: str, **called: str) -> list[Any]:
     return [document.value for document in finish.documents]
 
 
-def test_what_a_call_found_out_is_seen_although_it_had_split_the_document() -> None:
+def test_parent_has_the_result_of_a_call_that_split_the_document() -> None:
     steps = """
 - {id: known, type: call, process: count, into: total}
 - {id: lines, type: split, path: xs}
@@ -76,7 +76,7 @@ def test_each_path_sees_its_own_parents_wherever_its_owner_dies(kind: str) -> No
             assert content == (b'"first"' if step.startswith("a") else b'"last"'), (point, key)
 
 
-def test_what_is_undone_sees_the_parent_that_it_was_done_for() -> None:
+def test_compensation_sees_the_parent_of_the_original_effect() -> None:
     steps = """
 - id: book
   type: branch
@@ -118,7 +118,7 @@ LINE = """{id: line, type: target.tell, body: $parent.of,
       undo: [{id: back, type: target.put, body: $parent.of}]}"""
 
 
-def test_what_was_done_behind_the_second_split_is_undone_with_its_parent() -> None:
+def test_compensation_after_a_second_split_sees_its_own_parent() -> None:
     steps = f"""
 - {{id: of, type: call, process: count, into: of}}
 - {{id: lines, type: split, path: xs}}
@@ -131,7 +131,7 @@ steps:
     assert undone(steps, count=counted) == [b'{"lines":2}'] * 2
 
 
-def test_what_the_second_path_did_is_undone_with_its_parent() -> None:
+def test_compensation_in_a_second_path_sees_its_own_parent() -> None:
     steps = f"""
 - id: both
   type: branch

@@ -145,7 +145,7 @@ steps:
     assert (finish.failure.step, finish.failure.code) == ("safe/tell", "permanent")
 
 
-def test_what_a_document_went_on_with_is_its_error_behind_the_step_too() -> None:
+def test_a_continued_error_is_restored_after_a_rejected_path() -> None:
     process = a_process("""
 steps:
   - {id: bad, type: raise, code: FIRST, on_error: continue}
@@ -279,7 +279,7 @@ def test_the_output_of_a_local_step_may_be_kept_out_or_put_into_a_field(
 
 
 @pytest.mark.parametrize("more", ["finally", "catch"])
-def test_an_error_is_heard_when_another_part_of_its_document_was_handed_back(more: str) -> None:
+def test_an_error_fails_the_execution_when_a_sibling_document_was_returned(more: str) -> None:
     steps = "[{id: last, type: log, message: over}]"
     process = a_process(f"""
 steps:
@@ -297,7 +297,7 @@ steps:
     assert finish.failure.code == "BAD"
 
 
-def test_what_is_rejected_inside_of_a_catch_says_why() -> None:
+def test_a_rejection_inside_a_catch_exposes_its_own_reasons() -> None:
     execution = Execution(
         a_process("""steps:
   - id: try

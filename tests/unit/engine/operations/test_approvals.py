@@ -99,7 +99,7 @@ def test_without_a_decision_in_time_the_document_fails() -> None:
     assert (finish.state, finish.failure.code) == (FAILED, "approval_timeout")
 
 
-def test_what_is_shown_is_bounded() -> None:
+def test_the_shown_data_is_bounded() -> None:
     finish = an_execution(ASK % "", approval_show_bytes_max=5).run()
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (FAILED, "approval_show_bytes_max")
@@ -142,7 +142,7 @@ def test_killed_at_every_single_point_it_is_asked_the_same_and_decided_once(
     assert len(questions) == 1, "the same approval in every attempt"
 
 
-def test_each_owner_says_by_which_route_people_hear_of_what_still_waits() -> None:
+def test_each_open_approval_names_its_notification_route_in_every_attempt() -> None:
     execution = an_execution(ASK % ", notify: desk", {"n": 1}, {"n": 2})
     first = execution.run()
     assert [one.notify for one in first.awaited] == ["desk", "desk"]

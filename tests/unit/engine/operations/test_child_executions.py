@@ -170,7 +170,7 @@ def test_a_cancelled_part_is_an_error() -> None:
     assert (finish.state, finish.failure.code) == (FAILED, "cancelled")
 
 
-def test_one_round_needs_no_part() -> None:
+def test_a_single_iteration_needs_no_part() -> None:
     process = spread(f"steps: [{foreach_step(PUT)}]")
     execution = DistributedExecution(PayloadReplica(), process, documents(*NUMBERS[:2]))
     assert execution.run().state is COMPLETED

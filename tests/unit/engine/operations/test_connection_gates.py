@@ -62,7 +62,7 @@ def test_a_held_request_ends_the_attempt_and_is_sent_once_when_it_may(
     assert execution.target.keys() == ["e1/a/0"]
 
 
-def test_it_waits_at_the_gate_that_is_closed() -> None:
+def test_a_held_request_waits_at_the_limiter_that_held_it() -> None:
     """Its own connection's, or that of a guard around the step."""
 
     class Guarded(Gated):
@@ -91,7 +91,7 @@ def test_a_held_once_request_is_known_not_to_have_left() -> None:
     assert execution.target.keys() == ["e1/a/0"]
 
 
-def test_what_is_under_way_beside_it_goes_on_before_the_attempt_ends() -> None:
+def test_concurrent_requests_all_complete_when_some_are_held() -> None:
     steps = """
   - id: each
     type: foreach
@@ -105,7 +105,7 @@ def test_what_is_under_way_beside_it_goes_on_before_the_attempt_ends() -> None:
 
 
 @pytest.mark.parametrize("kind", ["target.put", "target.tell"])
-def test_requests_beside_each_other_do_not_keep_an_execution_from_standing_in_line(
+def test_concurrent_held_requests_put_the_execution_in_the_breaker_queue(
     kind: str,
 ) -> None:
     steps = f"""
@@ -122,7 +122,7 @@ def test_requests_beside_each_other_do_not_keep_an_execution_from_standing_in_li
         assert sorted(execution.target.keys()) == sorted(f"e1/each/a/{n}" for n in range(6))
 
 
-def test_who_stands_before_one_gate_looks_at_another_now_and_then() -> None:
+def test_an_execution_blocked_at_one_connection_still_retries_another() -> None:
     class TwoGates(Gated):
         """That of the first step stays closed."""
 
@@ -147,7 +147,7 @@ steps:
         assert execution.target.keys() == ["e1/both/b/0", "e1/both/a/0"]
 
 
-def test_who_is_let_through_again_and_again_keeps_nobody_from_another_gate() -> None:
+def test_two_rate_limited_paths_take_turns() -> None:
     class Rates(Gated):
         """Each request is held once, as by a rate; timers fire behind all else."""
 
@@ -181,7 +181,7 @@ steps:
 
 
 @pytest.mark.parametrize("answer", ["held", "refused"])
-def test_behind_its_deadline_nobody_waits_until_verify_may_ask(answer: str) -> None:
+def test_an_unreachable_verify_parks_the_execution_after_its_deadline(answer: str) -> None:
     """The cluster cuts each such wait short, so one attempt would follow the other without end."""
 
     class Unreachable(Execution):
@@ -220,7 +220,7 @@ class UndoIsHeld(Gated):
         return event
 
 
-def test_what_is_undone_before_a_gate_is_not_forgotten_when_all_around_it_fails() -> None:
+def test_a_held_compensation_is_still_sent_when_the_enclosing_block_fails() -> None:
     process = a_process("""
 steps:
   - id: safe

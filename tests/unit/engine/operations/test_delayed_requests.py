@@ -85,7 +85,7 @@ def test_the_next_document_is_expected_to_leave_at_once_again() -> None:
 
 
 @pytest.mark.parametrize("verify", ["", VERIFY], ids=["a person is asked", "verify is asked"])
-def test_killed_at_any_point_around_a_delay_it_is_told_once_or_in_doubt(verify: str) -> None:
+def test_a_delayed_request_is_sent_once_or_in_doubt_wherever_it_crashes(verify: str) -> None:
     states = set()
     for point in range(14):
         execution = slow(TELL % verify, crash=at_points([point]))

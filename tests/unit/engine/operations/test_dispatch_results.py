@@ -42,7 +42,7 @@ def values_of(finish: Finish) -> list[Any]:
     return [document.value for document in finish.documents]
 
 
-def test_it_hands_on_the_id_of_what_it_started() -> None:
+def test_dispatch_outputs_the_id_of_the_started_execution() -> None:
     execution = an_execution(START % ", output: {into: price}", {"to": "prices"})
     assert values_of(execution.run()) == [{"to": "prices", "price": {"execution": "e1-1"}}]
     assert execution.replica.started == ["e1-1"]
@@ -72,7 +72,7 @@ def test_with_wait_the_results_take_the_places_of_the_documents() -> None:
     assert values_of(execution.run()) == [{"price": 1}, {"to": "none"}, {"price": 3}]
 
 
-def test_one_end_lets_the_others_be_waited_for() -> None:
+def test_dispatch_keeps_waiting_for_the_rest_after_one_execution_ends() -> None:
     steps = START % ", wait: true, output: {into: price}"
     execution = an_execution(steps, {"to": "prices"}, {"to": "prices"})
     execution.run()
@@ -85,7 +85,7 @@ def test_one_end_lets_the_others_be_waited_for() -> None:
     assert [value["price"] for value in values_of(execution.run())] == [None, {"n": 2}]
 
 
-def test_it_fails_as_what_it_waits_for_fails() -> None:
+def test_a_waiting_dispatch_fails_with_the_error_of_the_started_execution() -> None:
     execution = an_execution(START % ", wait: true", {"to": "prices"})
     execution.run()
     execution.replica.end_started(state="FAILED", error_code="too_dear", error="42 is too much")

@@ -45,7 +45,7 @@ def test_an_execution_without_effects_says_only_its_end() -> None:
     assert execution.kept.words == 1
 
 
-def test_a_checkpoint_and_the_next_intent_ride_in_one_word() -> None:
+def test_a_checkpoint_and_the_next_intent_share_one_commit() -> None:
     execution = Watched(a_process(LATE_FLIGHTS), documents({"minutes": 42}))
     finish = execution.run()
     assert execution.order == ["send late/store", "commit late/tell", "send late/tell"]
@@ -74,7 +74,7 @@ def test_idempotent_is_committed_after_a_batch_of_documents() -> None:
     ]
 
 
-def test_what_was_read_outside_is_committed_before_the_next_effect() -> None:
+def test_an_external_read_is_committed_before_the_next_effect() -> None:
     process = a_process("steps: [{id: read, type: target.read}, {id: put, type: target.put}]")
     execution = Watched(process, documents({"n": 1}))
     execution.run()
@@ -95,7 +95,7 @@ def test_an_effect_is_committed_before_the_next_read() -> None:
     assert execution.order == ["send put", "commit", "send read"]
 
 
-def test_a_result_that_came_while_a_word_was_under_way_is_not_covered_by_it() -> None:
+def test_a_result_that_arrives_during_a_commit_needs_another_commit() -> None:
     process = a_process("""
 steps:
   - id: each
@@ -122,7 +122,7 @@ steps:
     assert len([step for step in execution.order[:put_at] if step in commits]) == 2
 
 
-def test_intents_of_items_under_way_at_once_share_a_word() -> None:
+def test_intents_of_concurrent_items_share_a_commit() -> None:
     process = a_process("""
 steps: [{id: each, type: foreach, at_once: 4, steps: [{id: tell, type: target.tell}]}]
 """)
@@ -226,7 +226,7 @@ def test_retries_can_be_switched_off() -> None:
     assert finish.state is ExecutionState.FAILED
 
 
-def test_what_was_never_sent_did_not_happen_whatever_its_error_says() -> None:
+def test_an_unsent_request_is_retried_as_a_definite_failure() -> None:
     class NeverSends(Target):
         def take(self, request: Request, call: CallContext) -> None:
             if not self.reads:
@@ -240,7 +240,7 @@ def test_what_was_never_sent_did_not_happen_whatever_its_error_says() -> None:
     assert execution.target.step_counts() == {"put": 1}
 
 
-def test_what_was_never_sent_has_no_code_that_says_unknown() -> None:
+def test_an_unsent_request_fails_with_a_definite_error_code() -> None:
     class NeverSends(Target):
         def take(self, request: Request, call: CallContext) -> None:
             raise StepError("no free connection", error_class=UNKNOWN)

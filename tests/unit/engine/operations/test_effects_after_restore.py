@@ -59,7 +59,7 @@ def test_done_sends_nothing_and_goes_on_behind_the_effect() -> None:
     assert execution.kept.intents == {}
 
 
-def test_a_retry_of_what_certainly_failed_asks_nobody_again() -> None:
+def test_a_retry_after_a_definite_failure_does_not_verify_again() -> None:
     execution = restored(VERIFY, "verify", happened=False)
     execution.target.failures["tell"] = [(ErrorClass.TRANSIENT_DEFINITE, False)]
     sent: list[str] = []
@@ -85,7 +85,7 @@ steps:
     ("assume", "state", "sent"),
     [("verify", ExecutionState.IN_DOUBT, 0), ("repeat", ExecutionState.COMPLETED, 1)],
 )
-def test_who_takes_an_item_of_before_out_of_a_queue_asks_about_what_it_does_with_it(
+def test_effects_for_a_queue_item_from_before_a_restore_follow_the_assumption(
     assume: str, state: ExecutionState, sent: int
 ) -> None:
     replica = Replica()

@@ -81,7 +81,9 @@ def test_killed_around_the_send_verify_finds_out(point: str) -> None:
 
 @pytest.mark.parametrize("output", ["replace", "keep", "{into: told}"])
 @pytest.mark.parametrize("verify", [VERIFY, ""], ids=["verify found out", "a person said so"])
-def test_what_is_only_known_to_have_happened_goes_on(verify: str, output: str) -> None:
+def test_a_document_continues_when_its_effect_is_confirmed_without_a_response(
+    verify: str, output: str
+) -> None:
     """The answer is lost, the document is not: it goes on as it was, or with null."""
     process = a_process(TELL % f", output: {output}{verify}")
     execution = Execution(process, documents({"n": 1}), crash=killed("after", PerformRequest))

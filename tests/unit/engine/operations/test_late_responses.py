@@ -41,7 +41,7 @@ def run_to_values(replica: Replica, name: str, step: str, *, late: int) -> Any:
     return [document.value for document in finish.documents]
 
 
-def test_what_was_carried_out_without_an_answer_is_not_carried_out_again() -> None:
+def test_a_cluster_operation_with_a_lost_response_is_not_applied_again() -> None:
     replica = Replica()
     for name in ("e1", "e2"):
         run_to_values(replica, name, "{id: hand, type: queue.put, queue: parcels}", late=2)
@@ -64,7 +64,7 @@ class SlowResponse(Execution):
         return next((item for item in choices if not is_slow(item)), choices[0])
 
 
-def test_what_a_path_is_told_after_it_was_left_changes_nothing() -> None:
+def test_a_response_for_an_abandoned_path_changes_nothing() -> None:
     process = a_process("""
 steps:
   - id: all

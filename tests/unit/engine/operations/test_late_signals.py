@@ -30,14 +30,14 @@ def test_a_signal_in_time_counts_although_the_attempt_that_waits_does_not_know_i
     assert [document.value for document in finish.documents] == [{"n": 1, "answer": 7}]
 
 
-def test_without_one_the_next_attempt_knows_that_nobody_told_it() -> None:
+def test_an_await_without_a_signal_times_out_in_the_next_attempt() -> None:
     execution = Execution(a_process(AWAIT % "1s"), documents({"n": 1}))
     finish = execution.run()
     assert finish.failure is not None
     assert (finish.failure.code, execution.attempts) == ("await_timeout", 2)
 
 
-def test_what_is_over_is_not_held_up_by_what_waits_for_longer() -> None:
+def test_an_expired_await_is_not_delayed_by_a_longer_wait() -> None:
     steps = """
 steps:
   - id: each

@@ -75,7 +75,7 @@ def test_a_position_of_the_first_release_tells_of_a_lost_answer_by_its_failure(
     assert execution.told == [False, told, False]
 
 
-def test_what_is_sent_after_an_owner_was_lost_may_have_happened() -> None:
+def test_requests_after_an_owner_loss_are_marked_as_possible_repeats() -> None:
     steps = f"{PUT[:-1]}, {{id: rest, type: wait, for: 1d}}, {{id: last, type: target.put}}]"
     execution = Watched(a_process(steps), documents(1, 2), crash=lost_at(1))
 
@@ -92,7 +92,7 @@ def test_nothing_may_have_happened_where_no_owner_was_lost() -> None:
     assert not any(execution.told)
 
 
-def test_what_a_new_try_sends_may_have_happened_in_the_first_one() -> None:
+def test_requests_of_a_retried_execution_are_marked_as_possible_repeats() -> None:
     execution = Watched(a_process(PUT), documents(1))
     execution.origin = "e0"
 

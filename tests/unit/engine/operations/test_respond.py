@@ -24,7 +24,7 @@ def test_answer_of_the_last_step_goes_with_the_end() -> None:
     assert execution.run().answer == ANSWER
 
 
-def test_answer_that_was_not_committed_is_said_again_by_the_next_owner() -> None:
+def test_uncommitted_answer_is_produced_again_by_the_next_owner() -> None:
     crashed = False
 
     def once(point: str, instruction: Instruction) -> bool:
@@ -39,7 +39,7 @@ def test_answer_that_was_not_committed_is_said_again_by_the_next_owner() -> None
     assert execution.kept.answers == [ANSWER]
 
 
-def test_second_answer_of_a_word_is_ignored_with_a_line() -> None:
+def test_second_answer_is_ignored_with_a_timeline_note() -> None:
     process = a_process("steps: [{id: say, type: respond, body: {n: '${n}'}}]")
     execution = Execution(process, documents({"n": 1}, {"n": 2}))
     assert execution.run().answer == ANSWER

@@ -333,7 +333,7 @@ def test_the_timeline_tells_of_a_step_that_waits_once_when_its_documents_go_on()
     assert execution.kept.notes[1].duration_us >= HOUR_MS * 1_000
 
 
-def test_the_timeline_tells_of_an_await_whose_payload_has_no_place() -> None:
+def test_the_timeline_records_an_await_whose_payload_cannot_be_stored() -> None:
     execution = an_execution(
         "  - {id: ok, type: await, signal: approved, output: {into: answer}}", "no object"
     )
@@ -350,7 +350,7 @@ def test_documents_that_cannot_wait_fail_beside_those_that_do() -> None:
     assert execution.kept.notes[0].error_code == "data"
 
 
-def test_what_waits_says_so_in_its_last_word_only() -> None:
+def test_a_wait_is_committed_once_with_the_end_of_the_attempt() -> None:
     execution = an_execution("  - {id: rest, type: wait, for: 1h}")
     execution.attempt()
     assert execution.kept.words == 1

@@ -33,7 +33,7 @@ def test_a_header_is_read_kept_and_written_again() -> None:
         WRITTEN.replace("b7ad6b7169203331", "0" * 16),
     ],
 )
-def test_what_is_no_context_is_as_if_it_were_not_there(header: object) -> None:
+def test_an_invalid_header_is_ignored(header: object) -> None:
     assert trace_context.parse_header(header) is None
 
 
@@ -41,7 +41,7 @@ def test_a_later_version_may_say_more() -> None:
     assert trace_context.parse_header("01" + WRITTEN[2:] + "-more") is not None
 
 
-def test_whoever_works_on_an_execution_names_the_same_span() -> None:
+def test_the_trace_context_is_derived_from_the_execution_id() -> None:
     assert trace_context.execution_context("e1") == trace_context.execution_context("e1")
     assert (
         trace_context.execution_context("e1").trace != trace_context.execution_context("e2").trace

@@ -69,7 +69,7 @@ def restored(schedule: str) -> tuple[Replica, BackupRestoreActions]:
     ("schedule", "count"),
     [(f"every {HOUR_MS}ms", 3), ("cron 0 * * * * UTC", 3), ("no calendar", 0)],
 )
-def test_it_lists_what_was_active_and_which_times_fell_into_the_gap(
+def test_held_lists_active_executions_and_firings_missed_in_the_gap(
     schedule: str, count: int
 ) -> None:
     _, actions = restored(schedule)

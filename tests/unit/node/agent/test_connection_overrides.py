@@ -6,7 +6,7 @@ from tests.unit.node.agent.test_core import a_reply, an_agent, beat
 from tests.unit.node.leader.test_core import a_leader, hear
 
 
-def test_each_node_hears_of_which_connections_calls_have_to_ask() -> None:
+def test_a_heartbeat_reply_lists_the_overridden_connections() -> None:
     replica = Replica()
     replica.deploy("desk", gates=[c.GatePolicy(connection="crm"), c.GatePolicy(connection="b")])
     result = c.SteerConnection(environment="test", connection="crm", lever="pause")
@@ -15,7 +15,7 @@ def test_each_node_hears_of_which_connections_calls_have_to_ask() -> None:
     assert [(one.connection, one.held) for one in answer.heartbeat.steered] == [("test/crm", True)]
 
 
-def test_workers_hear_with_their_lease_which_connections_people_have_steered() -> None:
+def test_workers_get_the_overridden_connections_with_their_lease() -> None:
     agent = an_agent()
     agent.worker_ready("w1", now_us=0)
     reply = a_reply(beat(agent, 1_000_000))

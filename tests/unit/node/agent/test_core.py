@@ -99,7 +99,7 @@ def test_a_repeated_reply_renews_nothing() -> None:
     assert agent.lease_until_us == 0
 
 
-def test_superseded_life_stops() -> None:
+def test_superseded_node_process_stops() -> None:
     agent = an_agent()
     out = agent.handle_leader_message(a_reply(beat(agent, 1), superseded=True), now_us=2)
     assert out.fatal is not None
@@ -169,7 +169,7 @@ def ends(out: AgentOutbox) -> list[tuple[str, int, str]]:
     return [(end.execution, end.token, end.state) for end in result]
 
 
-def test_for_whose_key_others_wait_is_held_until_its_worker_said_the_last_word() -> None:
+def test_an_execution_with_key_waiters_is_held_until_its_final_acknowledgement() -> None:
     agent = an_agent()
     agent.worker_ready("w1", now_us=1)
     agent.handle_leader_message(a_run("e1"), now_us=2)
@@ -183,7 +183,7 @@ def test_for_whose_key_others_wait_is_held_until_its_worker_said_the_last_word()
     assert not agent.holds("e1", 1)
 
 
-def test_what_was_cancelled_and_must_be_undone_is_asked_back_from_its_worker() -> None:
+def test_a_cancelled_execution_with_compensation_is_reclaimed_from_its_worker() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     stop = w.StopExecution(execution="e1", token=1, gives_back=True)
@@ -194,7 +194,7 @@ def test_what_was_cancelled_and_must_be_undone_is_asked_back_from_its_worker() -
     assert agent.holds("e1", 1)
 
 
-def test_what_no_worker_has_is_given_back_at_once_and_never_begun() -> None:
+def test_an_execution_that_no_worker_has_is_released_at_once_and_never_started() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     assert ends(agent.handle_leader_message(last_word("e1"), now_us=2)) == [("e1", 1, "PENDING")]
@@ -206,7 +206,7 @@ def test_what_no_worker_has_is_given_back_at_once_and_never_begun() -> None:
     assert agent.worker_ready("w1", now_us=5).to_workers == []
 
 
-def test_the_death_of_its_worker_is_told_instead_of_a_last_word() -> None:
+def test_a_worker_death_replaces_the_final_acknowledgement() -> None:
     agent = an_agent()
     agent.worker_ready("w1", now_us=1)
     agent.handle_leader_message(a_run("e1"), now_us=2)
@@ -235,7 +235,7 @@ def test_dead_worker_is_reported_with_the_step_that_ran() -> None:
     assert agent.held == {}
 
 
-def test_a_worker_that_its_lease_ended_charges_nobody() -> None:
+def test_a_worker_ended_by_its_lease_blames_no_step() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1", 1), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -264,7 +264,7 @@ def test_heartbeat_names_what_is_held_and_what_is_free() -> None:
     assert (sent.slots_free, sent.incarnation, sent.wall_clock_ms) == (7, 7, 99)
 
 
-def test_what_a_dead_worker_held_is_not_run_again_under_its_token() -> None:
+def test_an_execution_of_a_dead_worker_is_not_run_again_under_the_same_token() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1", 5), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -347,7 +347,7 @@ def test_nor_does_it_when_the_death_of_its_worker_is_committed_before_it_comes()
     assert not agent.holds("e1", 5)
 
 
-def test_what_no_worker_was_told_is_taken_when_it_is_delivered_again() -> None:
+def test_an_undelivered_execution_is_accepted_when_it_is_delivered_again() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1", 5), now_us=1)
     agent.undelivered(w.ToWorker(run=a_run("e1", 5).run), now_us=2)

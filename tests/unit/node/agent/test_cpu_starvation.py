@@ -33,14 +33,14 @@ def looked_at(*, ran: float, waited: float, count: int = 30) -> tuple[Starvation
         (0.10, 0.30, False),
     ],
 )
-def test_who_waits_for_a_processor_and_hardly_runs_is_starved(
+def test_a_worker_that_waits_for_cpu_and_hardly_runs_is_starved(
     ran: float, waited: float, is_starved: bool
 ) -> None:
     starving, now_us = looked_at(ran=ran, waited=waited)
     assert starving.pop_was_starved("w1", now_us=now_us + STEP_US) is is_starved
 
 
-def test_what_was_long_ago_does_not_count() -> None:
+def test_old_samples_do_not_count() -> None:
     starving, now_us = looked_at(ran=0.0, waited=1.0)
     for number in range(1, 25):
         times = CpuTimes(ran_us=number * STEP_US, waited_us=now_us)
@@ -48,12 +48,12 @@ def test_what_was_long_ago_does_not_count() -> None:
     assert not starving.pop_was_starved("w1", now_us=now_us + 25 * STEP_US)
 
 
-def test_a_node_that_could_not_even_look_blames_nobody() -> None:
+def test_a_worker_counts_as_starved_when_the_node_itself_could_not_take_samples() -> None:
     starving, now_us = looked_at(ran=0.0, waited=0.0)
     assert starving.pop_was_starved("w1", now_us=now_us + LEASE_US // 2)
 
 
-def test_of_somebody_unknown_or_seen_for_a_moment_nothing_is_said() -> None:
+def test_an_unknown_or_briefly_sampled_worker_is_not_starved() -> None:
     starving, now_us = looked_at(ran=0.0, waited=1.0, count=3)
     assert not starving.pop_was_starved("w1", now_us=now_us)
     assert not starving.pop_was_starved("w1", now_us=now_us), "it is forgotten"
@@ -67,7 +67,7 @@ def test_an_idle_worker_is_looked_at_less_often() -> None:
     assert starving.is_due("w1", is_idle=True, now_us=now_us + LEASE_US // 5)
 
 
-def test_as_few_looks_as_at_an_idle_worker_tell_that_it_is_starved() -> None:
+def test_starvation_is_detected_at_the_idle_sampling_rate() -> None:
     starving = StarvationDetector(lease_us=LEASE_US)
     for at_us in range(0, LEASE_US, LEASE_US // 5):
         starving.add_sample("w1", CpuTimes(ran_us=0, waited_us=at_us), now_us=at_us)

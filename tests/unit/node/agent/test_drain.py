@@ -81,7 +81,7 @@ def running(execution: str, token: int) -> w.WorkerStatus:
     )
 
 
-def test_what_never_began_here_is_given_back_as_it_came() -> None:
+def test_an_execution_delivered_during_a_drain_is_released_without_starting() -> None:
     agent = an_agent()
     told(agent, 1 * S)
     out = agent.handle_leader_message(a_run("e1", 5), now_us=2 * S)
@@ -90,7 +90,7 @@ def test_what_never_began_here_is_given_back_as_it_came() -> None:
     assert (out.to_workers, out.start_workers) == ([], [])
 
 
-def test_what_was_given_back_is_not_run_when_it_is_delivered_again() -> None:
+def test_a_released_execution_is_not_run_when_it_is_delivered_again() -> None:
     agent = an_agent()
     told(agent, 1 * S)
     out = agent.handle_leader_message(a_run("e1", 5), now_us=2 * S)

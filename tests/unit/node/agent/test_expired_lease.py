@@ -55,7 +55,7 @@ def test_a_node_that_was_given_up_meanwhile_begins_no_execution_of_the_time_befo
     assert agent.is_empty
 
 
-def test_nor_does_one_that_was_registered_anew_before_it_heard_of_that() -> None:
+def test_a_node_registered_again_during_a_lapse_drops_its_executions() -> None:
     # By a registration of its own that came a second time.
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=0)

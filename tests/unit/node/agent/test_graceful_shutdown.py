@@ -45,7 +45,7 @@ class Follower:
 
 
 @pytest.mark.parametrize(("held", "asked"), [(0, [True]), (2, [False]), (None, [])])
-async def test_a_node_that_the_log_knows_to_be_free_waits_for_no_word_of_the_leader(
+async def test_a_node_without_work_in_the_log_does_not_wait_for_the_leader(
     held: int | None, asked: list[bool]
 ) -> None:
     """When all nodes of a cluster stop, the last leader is gone before it can say that word."""

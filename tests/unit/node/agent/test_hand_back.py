@@ -5,7 +5,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from tests.unit.node.agent.test_core import a_run, an_agent
 
 
-def test_what_is_stopped_at_once_is_told_so_once() -> None:
+def test_an_immediate_stop_is_sent_to_the_worker_once() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)

@@ -41,7 +41,7 @@ def test_a_node_that_cannot_start_workers_returns_its_work_and_keeps_trying():
     assert start_error(agent) == ""
 
 
-def test_one_start_that_hangs_is_enough():
+def test_a_single_hung_worker_start_is_reported_as_a_start_error():
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=0)
     assert agent.tick(now_us=31 * SECOND).kill_workers == ["w1"]

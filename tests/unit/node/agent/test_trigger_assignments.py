@@ -55,7 +55,7 @@ def test_a_trigger_is_begun_and_stopped_by_its_newest_token_only() -> None:
     assert agent.is_empty
 
 
-def test_a_trigger_that_no_worker_was_told_of_is_not_called_held() -> None:
+def test_an_undelivered_trigger_is_not_reported_as_held() -> None:
     agent = an_agent()
     run = w.RunTrigger(environment="prod", process="orders", token=3)
     agent.handle_leader_message(p.ToAgent(run_trigger=run), now_us=0)

@@ -74,7 +74,7 @@ def test_no_more_workers_start_at_once_than_there_are_processors() -> None:
     assert names(agent.worker_ready("w1", now_us=4)) == ["w4"]
 
 
-def test_one_whose_start_was_in_vain_makes_room_for_the_next() -> None:
+def test_a_worker_start_that_is_no_longer_needed_frees_its_slot_for_the_next() -> None:
     agent = an_agent(starting_max=1, limits=LIMITS)
     assert names(agent.handle_leader_message(alone("e1", 1), now_us=1)) == ["w1"]
     assert names(agent.handle_leader_message(alone("e2", 2), now_us=2)) == []
@@ -85,7 +85,7 @@ def test_one_whose_start_was_in_vain_makes_room_for_the_next() -> None:
     ) == ["w3"]
 
 
-def test_what_is_delivered_again_is_not_given_to_a_worker_that_leaves() -> None:
+def test_a_redelivered_execution_is_not_given_to_a_worker_that_is_shutting_down() -> None:
     """As after an order that could not reach it: the packages that it needs were not here."""
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
@@ -105,7 +105,7 @@ def test_a_worker_that_leaves_is_not_waited_for_without_end() -> None:
     assert agent.tick(now_us=late_us).kill_workers == ["w1"]
 
 
-def test_one_whose_execution_ended_before_it_was_ready_leaves_at_once() -> None:
+def test_an_isolated_worker_shuts_down_if_its_execution_ended_before_it_was_ready() -> None:
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
     stop = p.ToAgent(stop=w.StopExecution(execution="e1", token=1))
@@ -114,7 +114,7 @@ def test_one_whose_execution_ended_before_it_was_ready_leaves_at_once() -> None:
     assert [m.WhichOneof("kind") for _, m in ready.to_workers] == ["shutdown"]
 
 
-def test_cancel_kills_a_worker_of_its_own_and_charges_nobody() -> None:
+def test_cancel_kills_an_isolated_worker_without_counting_a_crash() -> None:
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -134,7 +134,7 @@ def test_death_of_a_worker_of_its_own_is_charged_also_between_steps() -> None:
     assert report(command) == [("e1", "between steps", True)]
 
 
-def test_own_worker_that_dies_before_it_is_ready_is_started_again_and_charges_nobody() -> None:
+def test_isolated_worker_that_dies_while_starting_is_restarted_without_counting_a_crash() -> None:
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
     out = agent.worker_died("w1", evidence="exit code 1", counts_as_crash=True, now_us=2)
@@ -161,7 +161,7 @@ def test_a_worker_over_its_memory_is_killed_once_and_alone(message: p.ToAgent, l
     )
 
 
-def test_memory_of_a_worker_that_is_not_there_is_nobodys() -> None:
+def test_memory_reported_for_an_unknown_worker_is_ignored() -> None:
     assert own_agent().record_memory("w9", 10_000, now_us=1).kill_workers == []
 
 
@@ -176,7 +176,7 @@ def test_a_worker_whose_timer_fires_in_the_middle_of_the_nodes_lease_was_stuck()
     assert agent.is_at_fault("w1", by_lease=False, is_starved=True, now_us=early_us)
 
 
-def test_what_a_worker_runs_and_nobody_holds_is_stopped() -> None:
+def test_an_execution_that_the_node_does_not_hold_is_stopped_in_its_worker() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -186,7 +186,7 @@ def test_what_a_worker_runs_and_nobody_holds_is_stopped() -> None:
     ]
 
 
-def test_what_a_worker_ran_and_does_not_run_any_more_is_lost_and_charged_to_nobody() -> None:
+def test_an_execution_missing_from_a_full_status_is_reported_lost_without_blame() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -199,7 +199,7 @@ def test_what_a_worker_ran_and_does_not_run_any_more_is_lost_and_charged_to_nobo
     assert len(agent.handle_leader_message(a_run("e1", 2), now_us=6).to_workers) == 1
 
 
-def test_what_is_on_its_way_to_a_worker_is_waited_for_but_not_for_ever() -> None:
+def test_an_execution_not_yet_seen_by_its_worker_is_lost_only_after_a_timeout() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
@@ -209,7 +209,7 @@ def test_what_is_on_its_way_to_a_worker_is_waited_for_but_not_for_ever() -> None
     assert len(agent.worker_status("w1", nothing, now_us=3 + unheard_us).groups) == 1
 
 
-def test_a_word_about_one_step_does_not_end_the_others() -> None:
+def test_a_partial_status_does_not_end_other_executions() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=1)
     agent.handle_leader_message(a_run("e2", 2), now_us=1)

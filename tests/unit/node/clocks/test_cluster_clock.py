@@ -40,7 +40,7 @@ def test_time_that_passed_without_a_leader_is_made_good_by_a_majority() -> None:
     assert leader.hears(n3=NOW_MS + 95_000) == NOW_MS + 90_000
 
 
-def test_what_did_not_pass_but_was_set_is_told() -> None:
+def test_a_forward_jump_is_reported_separately_from_elapsed_time() -> None:
     leader = Leader()
     leader.clock.claim(state_ms=NOW_MS)
     leader.at_us = 200_000
@@ -69,11 +69,11 @@ def test_the_first_leader_of_all_begins_with_its_own_clock() -> None:
     assert leader.clock.now_ms() == NOW_MS + HOUR_MS
 
 
-def test_what_is_stamped_before_the_claim_moves_no_time() -> None:
+def test_the_time_is_zero_before_the_claim() -> None:
     assert Leader().clock.now_ms() == 0
 
 
-def test_what_a_former_leader_stamps_before_its_next_claim_moves_no_time() -> None:
+def test_a_former_leader_moves_no_time_before_its_next_claim() -> None:
     leader = Leader()
     leader.clock.claim(state_ms=NOW_MS)
     leader.hears(n2=NOW_MS + 90_000, n3=NOW_MS + 95_000)
@@ -83,7 +83,7 @@ def test_what_a_former_leader_stamps_before_its_next_claim_moves_no_time() -> No
     assert leader.clock.set_forward_ms() == 0
 
 
-def test_a_leader_that_heard_the_one_before_goes_on_from_there_and_does_not_jump() -> None:
+def test_a_new_leader_continues_from_the_time_of_the_previous_one_without_a_jump() -> None:
     leader = Leader()
     leader.clock.observe_leader_time(NOW_MS + 1_000, at_us=0)
     leader.at_us = 400_000
@@ -92,7 +92,7 @@ def test_a_leader_that_heard_the_one_before_goes_on_from_there_and_does_not_jump
     assert leader.hears(n2=NOW_MS + HOUR_MS, n3=NOW_MS + HOUR_MS) == NOW_MS + 1_400
 
 
-def test_what_the_leader_before_had_set_and_no_entry_told_is_set_again_behind_the_claim() -> None:
+def test_an_unlogged_jump_of_the_previous_leader_is_applied_again_after_the_claim() -> None:
     leader = Leader()
     leader.clock.observe_leader_time(NOW_MS + 31_000, at_us=0, set_forward_ms=30_000)
     leader.at_us = 400_000
@@ -102,7 +102,7 @@ def test_what_the_leader_before_had_set_and_no_entry_told_is_set_again_behind_th
     assert leader.clock.set_forward_ms() == 30_000
 
 
-def test_what_the_log_has_learnt_meanwhile_is_not_set_twice() -> None:
+def test_a_jump_already_in_the_log_is_not_applied_twice() -> None:
     leader = Leader()
     leader.clock.observe_leader_time(NOW_MS + 31_000, at_us=0, set_forward_ms=30_000)
     leader.clock.claim(state_ms=NOW_MS + 31_100)
@@ -161,7 +161,7 @@ def test_the_beginning_is_over_a_second_behind_the_first_majority() -> None:
     assert later == NOW_MS + HOUR_MS + 1_000
 
 
-def test_an_older_word_of_a_leader_does_not_set_time_back() -> None:
+def test_an_older_leader_timestamp_does_not_set_time_back() -> None:
     leader = Leader()
     leader.clock.observe_leader_time(NOW_MS + 500, at_us=0)
     leader.clock.observe_leader_time(NOW_MS, at_us=100_000)
@@ -169,7 +169,7 @@ def test_an_older_word_of_a_leader_does_not_set_time_back() -> None:
     assert leader.clock.now_ms() == NOW_MS + 500
 
 
-def test_offsets_are_told_of_voters_that_were_heard_of_late() -> None:
+def test_offsets_are_reported_only_for_recently_heard_voters() -> None:
     leader = Leader()
     leader.clock.claim(state_ms=NOW_MS)
     leader.hears(n1=NOW_MS + HOUR_MS)
@@ -181,7 +181,7 @@ def test_offsets_are_told_of_voters_that_were_heard_of_late() -> None:
     assert leader.clock.offsets_ms() == {"n2": 0}
 
 
-def test_of_two_clocks_that_differ_neither_is_off_while_the_third_was_not_heard() -> None:
+def test_two_differing_clocks_have_no_offset_until_the_third_is_heard() -> None:
     leader = Leader()
     leader.clock.claim(state_ms=NOW_MS)
     leader.hears(n1=NOW_MS + HOUR_MS, n2=NOW_MS)
@@ -190,7 +190,7 @@ def test_of_two_clocks_that_differ_neither_is_off_while_the_third_was_not_heard(
     assert leader.clock.offsets_ms() == {"n1": HOUR_MS - 20, "n2": -20, "n3": 0}
 
 
-def test_how_long_nobody_led_is_counted_from_the_last_word_of_a_leader() -> None:
+def test_leaderless_time_is_counted_from_the_last_leader_timestamp() -> None:
     leader = Leader()
     assert leader.clock.since_leader_time_ms() == 0
     leader.clock.observe_leader_time(NOW_MS, at_us=0)

@@ -209,7 +209,7 @@ async def test_a_round_of_repair_begins_when_somebody_waits_for_it() -> None:
         await repairing
 
 
-async def test_of_many_missing_documents_few_are_fetched_at_once() -> None:
+async def test_missing_documents_are_fetched_with_bounded_concurrency() -> None:
     contents = {digest_of(b"%d" % number): b"%d" % number for number in range(40)}
     kept: set[bytes] = set()
     most = 0
@@ -277,7 +277,7 @@ async def test_a_voter_that_was_silent_is_asked_last_from_then_on() -> None:
 
 
 @pytest.mark.parametrize("is_scarce", [True, False])
-async def test_what_was_purged_goes_soon_while_room_is_scarce(
+async def test_garbage_is_collected_early_when_disk_space_is_low(
     monkeypatch: pytest.MonkeyPatch, *, is_scarce: bool
 ) -> None:
     """An early purge takes more each second until the disk shows it."""

@@ -44,7 +44,7 @@ def test_a_voter_that_was_cut_off_lets_no_document_go() -> None:
     assert of_age(0.1).is_referenced("a")
 
 
-async def test_whoever_asks_waits_for_the_repair_of_what_is_lacking() -> None:
+async def test_missing_at_lists_missing_referenced_documents_and_starts_their_repair() -> None:
     store, hurried, waited = Store(), list[None](), list[int]()
 
     async def until_applied(index: int) -> None:

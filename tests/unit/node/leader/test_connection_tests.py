@@ -55,7 +55,7 @@ async def test_an_answer_that_comes_too_late_is_for_nobody() -> None:
     assert reply.nodes[0].told.code == "timed_out"
 
 
-async def test_what_a_worker_cannot_do_is_told_like_a_failure() -> None:
+async def test_a_worker_error_is_reported_as_a_failed_test() -> None:
     async def dies(_request: w.WorkerRequest) -> w.WorkerReply:
         raise Unavailable("the worker ended")
 

@@ -38,7 +38,7 @@ def delivery(execution: str, token: int) -> Delivery:
     return Delivery(ExecutionId(execution), Token(token))
 
 
-def test_heartbeat_of_the_registered_life_is_answered_with_its_incarnation() -> None:
+def test_heartbeat_of_the_registered_run_is_answered_with_its_incarnation() -> None:
     replica = Replica()
     (result,) = hear(a_leader(), replica, make_heartbeat(7)).messages
     assert result.heartbeat == p.HeartbeatReply(
@@ -51,7 +51,7 @@ def test_heartbeat_of_the_registered_life_is_answered_with_its_incarnation() -> 
 
 
 @pytest.mark.parametrize(("logged_ms", "told_ms"), [(0, 900), (400, 500), (900, 0)])
-def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
+def test_heartbeat_replies_carry_a_clock_jump_until_the_log_has_it(
     logged_ms: int, told_ms: int
 ) -> None:
     replica = Replica()
@@ -62,7 +62,7 @@ def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
     assert answer.messages[0].heartbeat.set_forward_ms == told_ms
 
 
-def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive() -> None:
+def test_heartbeat_of_an_unknown_run_gets_no_incarnation_and_does_not_count_as_alive() -> None:
     replica, leader = Replica(), a_leader()
     replica.start("e1")
     answer = hear(leader, replica, make_heartbeat(life="stranger"))
@@ -71,7 +71,7 @@ def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive
     assert leader.liveness.heartbeats == {}
 
 
-def test_what_a_node_tells_of_its_triggers_is_kept_until_it_tells_otherwise() -> None:
+def test_trigger_health_is_kept_until_the_next_heartbeat_replaces_it() -> None:
     replica, leader = Replica(), a_leader()
     beat = make_heartbeat()
     beat.triggers.add(environment="test", process="files", token=4, health={"failures": 2})
@@ -81,7 +81,7 @@ def test_what_a_node_tells_of_its_triggers_is_kept_until_it_tells_otherwise() ->
     assert list(leader.triggers[N1]) == []
 
 
-def test_of_a_node_that_was_forgotten_nothing_is_kept() -> None:
+def test_forgetting_a_node_drops_its_disk_and_trigger_data() -> None:
     replica, leader = Replica(), a_leader()
     hear(leader, replica)
     assert set(leader.disks) == set(leader.triggers) == {N1}
@@ -109,7 +109,7 @@ def test_a_node_may_be_forgotten_while_its_end_finds_no_way_into_the_log() -> No
         refused()
 
 
-def test_heartbeat_of_a_replaced_life_learns_that_it_is_superseded() -> None:
+def test_heartbeat_of_a_replaced_run_is_answered_as_superseded() -> None:
     replica = Replica()
     replica.register("n1", life="2")
     (result,) = hear(a_leader(), replica, make_heartbeat(life="1")).messages
@@ -247,7 +247,7 @@ def test_holder_is_stopped_when_its_work_is_taken_not_when_it_ended_it(
     assert [(node, said.stop.token) for node, said in actual.stops] == [(N1, token)] * stops
 
 
-def test_holder_that_was_never_told_of_its_work_is_not_stopped() -> None:
+def test_owner_that_never_received_its_execution_gets_no_stop() -> None:
     replica, leader = Replica(), a_leader()
     replica.start("e1")
     result = replica.result(cancel_execution=c.CancelExecution(execution="e1"))
@@ -259,7 +259,7 @@ def stops(messages: Iterable[p.ToAgent]) -> list[tuple[str, int, bool]]:
     return [(stop.execution, stop.token, stop.key_waits) for stop in result]
 
 
-def test_for_a_key_the_last_word_is_asked_for_until_it_is_said_whatever_was_delivered() -> None:
+def test_a_stop_for_a_keyed_execution_is_repeated_until_it_is_acknowledged() -> None:
     replica, leader = Replica(), a_leader()
     token = replica.start("e1", concurrency_key="k")
     result = replica.result(cancel_execution=c.CancelExecution(execution="e1"))

@@ -34,7 +34,7 @@ def cancel(replica: PayloadReplica) -> None:
     assert isinstance(replica.say(cancel_execution=c.CancelExecution(execution="e1")), Applied)
 
 
-def test_who_goes_on_behind_an_end_that_came_before_its_parts_may_repeat() -> None:
+def test_an_execution_that_ended_before_its_parts_may_repeat_effects() -> None:
     """That end had no checkpoint: all that was sent behind the last one is sent again."""
     replica = PayloadReplica()
     token = replica.start("e1")
@@ -60,7 +60,7 @@ def test_a_doubt_that_was_waited_for_does_not_hide_that_an_owner_was_lost(rules:
     assert may_repeat(replica)
 
 
-def test_what_is_undone_of_an_execution_that_was_cancelled_in_a_wait_is_no_repeat() -> None:
+def test_compensation_after_a_cancel_during_a_wait_is_not_a_repeat() -> None:
     replica = PayloadReplica()
     token = replica.start("e1")
     replica.checkpoint("e1", token, 1, undo="registered")
@@ -91,9 +91,7 @@ def test_a_holder_that_broke_down_with_a_doubt_may_have_sent_more_than_it_kept()
 
 
 @pytest.mark.parametrize(("name", "told"), [("e1", True), ("e2", False)])
-def test_parts_of_what_was_restored_may_repeat_those_that_nobody_knows_any_more(
-    name: str, *, told: bool
-) -> None:
+def test_only_parts_of_a_restored_execution_may_repeat_effects(name: str, *, told: bool) -> None:
     replica = PayloadReplica()
     replica.submit("e1")
     generations.begin(replica)

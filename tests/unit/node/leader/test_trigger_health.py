@@ -109,7 +109,7 @@ async def test_without_a_leader_the_rest_is_shown(leader: str | None) -> None:
     assert (result["trigger_state"], result["trigger_node"]) == ("unknown", "n2")
 
 
-async def test_nobody_is_asked_when_no_trigger_runs() -> None:
+async def test_the_leader_is_not_asked_when_no_trigger_runs() -> None:
     async def ask(_leader: str) -> p.TriggersReply:
         raise NoLeader("not to be asked")
 
@@ -146,14 +146,14 @@ def test_a_heartbeat_tells_what_the_worker_told() -> None:
     assert beaten(agent).health == FAILING
 
 
-def test_a_word_of_an_earlier_assignment_or_of_another_worker_is_not_told() -> None:
+def test_health_from_an_earlier_assignment_or_another_worker_is_ignored() -> None:
     agent = an_agent_with_a_trigger()
     tell(agent, "w1", FAILING, token=3)
     tell(agent, "w9", FAILING)
     assert not beaten(agent).HasField("health")
 
 
-def test_a_new_worker_does_not_forget_what_the_one_before_told() -> None:
+def test_a_new_worker_keeps_the_health_reported_by_the_previous_one() -> None:
     agent = an_agent_with_a_trigger()
     tell(agent, "w1", FAILING)
     agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=True, now_us=5)

@@ -76,7 +76,7 @@ def test_a_witness_needs_other_voters(fields, message):
         config(**fields)
 
 
-def test_a_witness_is_not_a_place_for_work():
+def test_a_witness_gets_no_executions_or_triggers():
     replica = cluster(witnesses=("n1", "n3"))
     replica.deploy("files", has_trigger=True, trigger_on=True)
     state, timing = replica.state, config().timing

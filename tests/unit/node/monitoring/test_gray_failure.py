@@ -77,7 +77,7 @@ async def test_without_a_commit_nothing_is_done() -> None:
     assert leading.handed_to == []
 
 
-async def test_older_software_beside_it_gets_no_command_that_it_does_not_know() -> None:
+async def test_a_handover_under_earlier_rules_proposes_no_newer_command() -> None:
     leading = Leading(rules=5)
     leading.sync_us = {"n1": 300_000, "n2": 2_000}
     await leading.look()
@@ -96,7 +96,7 @@ async def test_a_node_that_stands_still_is_emptied_with_the_evidence_before_it()
     assert [line[:2] for line in leading.lines()] == [("watchdog", "n2"), ("drain", "n2")]
 
 
-async def test_who_does_not_lead_judges_nobody_and_remembers_nothing() -> None:
+async def test_a_follower_takes_no_action_and_discards_its_observations() -> None:
     leading = Leading()
     leading.sync_us = {"n1": 300_000, "n2": 2_000}
     await leading.look(seconds=10)

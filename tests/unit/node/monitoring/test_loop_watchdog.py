@@ -10,13 +10,13 @@ from molecule.node.monitoring.loop_watchdog import EXIT_STALLED, LoopWatchdog, S
 from molecule.supervisor import node_supervisor
 
 
-def test_so_many_looks_without_a_turn_of_the_loop_are_too_many() -> None:
+def test_a_loop_without_progress_for_the_limit_is_stalled() -> None:
     still = StallDetector(limit_ms=30_000, every_ms=1_000)
     verdicts = [still.check(7, now_ms=second * 1_000) for second in range(32)]
     assert verdicts.index(True) == 30
 
 
-def test_a_turn_begins_the_count_anew() -> None:
+def test_loop_progress_resets_the_stall_timer() -> None:
     still = StallDetector(limit_ms=5_000, every_ms=1_000)
     assert not any(still.check(second // 4, now_ms=second * 1_000) for second in range(100))
 
@@ -26,7 +26,7 @@ def test_time_in_which_the_process_was_frozen_does_not_count() -> None:
     assert not any(still.check(7, now_ms=hour * 3_600_000) for hour in range(50))
 
 
-async def test_it_ends_though_nobody_reads_the_log_any_more(
+async def test_the_watchdog_ends_the_process_even_when_logging_blocks(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A full pipe holds up the loop and whoever wants to tell of it."""

@@ -24,7 +24,7 @@ DAY_MS = 86_400_000
         (20, -1, 15, False),
     ],
 )
-def test_which_tokens_are_exported(lifetime, used, now, is_exported):
+def test_only_recently_used_tokens_near_expiry_are_exported(lifetime, used, now, is_exported):
     tokens = {"ci": SimpleNamespace(created_at_ms=0, expires_at_ms=lifetime * DAY_MS)}
     exported, day = [], used
     monitor = TokenExpiryMonitor(lambda: tokens, exported.append, lambda: day * DAY_MS)

@@ -20,7 +20,7 @@ from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS
 from tests.unit.node.notifications.notifier_fixture import Site, make_notification
 
 
-async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_it_again() -> None:
+async def test_a_logged_delivery_is_not_sent_again_by_the_next_leader() -> None:
     site = Site()
     await site.notifier.notify(make_notification())
     assert await site.round() == [["a"]]
@@ -33,7 +33,7 @@ async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_i
     assert site.kept == []
 
 
-async def test_a_route_that_only_newer_nodes_understand_hears_all_when_they_lead() -> None:
+async def test_a_route_with_unknown_fields_keeps_its_notifications_for_a_newer_leader() -> None:
     site = Site(by_pigeon=True)
     await site.notifier.notify(make_notification())
     assert await site.round() == []
@@ -84,7 +84,7 @@ async def test_an_environment_that_cannot_be_read_silences_no_other(
     assert site.kept == ["a"], "the other routes may still have to hear of it"
 
 
-async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> None:
+async def test_a_failed_delivery_is_retried_later_under_the_same_key() -> None:
     site = Site()
     site.arrives = False
     await site.notifier.notify(make_notification())
@@ -101,7 +101,7 @@ async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> N
     assert site.replica.state.controls.notices["a"].deliveries
 
 
-async def test_one_message_of_a_route_is_under_way_at_a_time() -> None:
+async def test_a_route_has_one_message_in_flight_at_a_time() -> None:
     site = Site()
     await site.notifier.notify(make_notification())
     first = await site.notifier.tick()
@@ -139,7 +139,7 @@ async def test_a_heartbeat_goes_out_while_a_majority_follows_and_not_else() -> N
     assert site.kept == []
 
 
-async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> None:
+async def test_an_unrouted_notification_is_counted_once_and_sent_when_a_route_matches() -> None:
     site = Site(alerts=[])
     registry = CollectorRegistry()
     site.notifier._metrics = NotificationMetrics(registry)
@@ -154,7 +154,7 @@ async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> N
     assert await site.round() == [["a"]]
 
 
-async def test_what_no_route_takes_is_dropped_when_it_is_over() -> None:
+async def test_an_unrouted_notification_is_dropped_when_it_is_resolved() -> None:
     site = Site(alerts=[])
     await site.notifier.notify(make_notification())
     await site.round()
@@ -185,7 +185,7 @@ async def test_messages_are_counted_by_route_and_outcome_from_nothing_on() -> No
     assert registry.get_sample_value("molecule_notices_kept") == 0, "another leader tells it"
 
 
-async def test_a_leader_that_was_replaced_does_not_take_a_notice_into_its_hands() -> None:
+async def test_a_replaced_leader_refuses_notifications() -> None:
     site = Site()
     site.notifier._epoch = lambda: None
     with pytest.raises(NoLeader):
@@ -193,7 +193,7 @@ async def test_a_leader_that_was_replaced_does_not_take_a_notice_into_its_hands(
     assert await site.notifier.tick() == []
 
 
-async def test_a_restored_cluster_tells_nobody_until_something_is_let_go() -> None:
+async def test_a_restored_cluster_sends_nothing_until_a_process_is_released() -> None:
     """It may be a sandbox, whose routes lead to people who look after the real one."""
     site = Site(heartbeat_ms=60_000)
     await site.notifier.notify(make_notification("before"))
@@ -209,7 +209,7 @@ async def test_a_restored_cluster_tells_nobody_until_something_is_let_go() -> No
     assert sorted(await site.round()) == [["a"], [f"heartbeat:{ENVIRONMENT}/ops:{NOW_MS}"]]
 
 
-async def test_an_alert_that_somebody_took_on_is_not_repeated_and_its_end_is_told() -> None:
+async def test_an_acknowledged_alert_is_not_repeated_but_its_resolution_is_sent() -> None:
     site = Site(repeat_ms=1)
     state, epoch = site.replica.state, site.replica.state.epoch
     began = c.RecordAlerts.Began(id="d1", name="NoLeader", severity="page", text="No leader")
@@ -229,7 +229,7 @@ async def test_an_alert_that_somebody_took_on_is_not_repeated_and_its_end_is_tol
     assert [order.delivery.notices[0].state for order in site.sent[-2:]] == ["firing", "resolved"]
 
 
-async def test_what_happens_all_the_time_is_told_once_in_each_window() -> None:
+async def test_a_recurring_event_is_sent_once_per_window() -> None:
     site = Site(group_ms=10_000)
     sent: list[int] = []
     for second in range(33):
@@ -240,7 +240,7 @@ async def test_what_happens_all_the_time_is_told_once_in_each_window() -> None:
     assert sent == [10, 21, 32]
 
 
-async def test_what_happens_again_while_it_is_told_waits_for_the_next_window() -> None:
+async def test_an_event_that_recurs_during_delivery_waits_for_the_next_window() -> None:
     site = Site(group_ms=10_000)
     await site.notifier.notify(make_notification("late", kind="deadline"))
     site.replica.at_ms = NOW_MS + 10_000
@@ -296,7 +296,7 @@ async def _rounds(site: Site, count: int) -> set[str]:
     return {one.notice.id for one in notices if one.deliveries}
 
 
-async def test_a_notice_that_its_receiver_refuses_holds_no_other_one_up() -> None:
+async def test_a_notification_refused_by_its_receiver_blocks_no_other() -> None:
     site = Site()
     site.refuses = lambda said: "http_400" if any(n.id == "bad" for n in said.notices) else ""
     for id_ in ("bad", *"abcdefg"):

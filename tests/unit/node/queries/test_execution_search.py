@@ -117,7 +117,7 @@ def test_parameter_that_cannot_be_read_is_refused(query: dict[str, str]) -> None
         a_search(**query)
 
 
-def test_what_is_parked_is_found_without_looking_at_the_backlog() -> None:
+def test_parked_executions_are_found_without_scanning_the_backlog() -> None:
     replica = three()
     for name in ("e3", "e1"):
         outcome = replica.assign(name)
@@ -129,7 +129,7 @@ def test_what_is_parked_is_found_without_looking_at_the_backlog() -> None:
     assert [view["id"] for view in scan.page()[0]] == ["e3", "e1"]
 
 
-def test_what_ends_during_a_search_is_left_to_history() -> None:
+def test_an_execution_that_ends_during_a_search_is_left_to_history() -> None:
     replica = three()
     outcome = replica.assign("e2")
     assert isinstance(outcome, Applied)

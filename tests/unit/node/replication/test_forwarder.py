@@ -81,7 +81,7 @@ async def test_leader_proposes_without_a_network() -> None:
     assert (cluster.local, cluster.remote) == (1, [])
 
 
-async def test_groups_said_together_travel_together() -> None:
+async def test_concurrent_proposals_are_forwarded_together() -> None:
     cluster = Cluster("n2")
     cluster.forwarder.leader_changed()
     results = await with_running(cluster, [a_command()], [a_command()], [a_command()])
@@ -97,7 +97,7 @@ async def test_insisting_survives_an_election_and_an_unknown_outcome() -> None:
     assert (result.index, cluster.remote) == (9, [1, 1, 1])
 
 
-async def test_what_must_not_take_effect_twice_is_said_again_only_while_nothing_happened() -> None:
+async def test_a_non_repeatable_proposal_is_retried_only_after_definite_failures() -> None:
     cluster = Cluster("n2")
     cluster.forwarder.leader_changed()
     cluster.fails = [NoLeader("deposed"), OutcomeUnknown("link broke")]
@@ -111,7 +111,7 @@ async def test_what_must_not_take_effect_twice_is_said_again_only_while_nothing_
     assert cluster.remote == [1, 1]
 
 
-async def test_without_a_leader_nothing_is_said_and_the_refusal_is_definite() -> None:
+async def test_without_a_leader_nothing_is_proposed_and_the_refusal_is_definite() -> None:
     cluster = Cluster(None)
     with pytest.raises(NoLeader) as refused:
         await cluster.forwarder.propose_with_retry([a_command()], within_s=0.05)
@@ -138,7 +138,7 @@ async def test_a_try_that_is_still_under_way_at_the_end_is_unknown() -> None:
         await cluster.forwarder.propose_with_retry([a_command()], within_s=0.05)
 
 
-async def test_what_a_frozen_leader_holds_goes_to_the_next_one() -> None:
+async def test_a_proposal_stuck_at_a_frozen_leader_goes_to_the_next_one() -> None:
     cluster = Cluster("n2")
     cluster.forwarder.leader_changed()
     cluster.frozen = True

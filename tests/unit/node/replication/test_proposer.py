@@ -49,7 +49,7 @@ def a_proposer(log: Log, limits: Limits | None = None) -> Proposer:
     )
 
 
-async def test_groups_said_during_a_commit_share_the_next_entry() -> None:
+async def test_groups_proposed_during_a_commit_share_the_next_entry() -> None:
     log = Log()
     proposer = a_proposer(log)
     log.gate.clear()
@@ -146,7 +146,7 @@ async def test_groups_of_one_call_are_queued_all_or_none() -> None:
     assert [len(entry.commands) for entry in log.entries] == [2]
 
 
-async def test_one_group_over_the_bound_lets_none_of_its_call_commit() -> None:
+async def test_an_oversized_group_fails_all_groups_of_its_call() -> None:
     log = Log()
     proposer = a_proposer(log, Limits(entry_commands_max=1))
     async with asyncio.TaskGroup() as group:
@@ -169,7 +169,7 @@ async def test_groups_of_which_only_some_committed_are_not_called_refused() -> N
         running.cancel()
 
 
-async def test_nothing_but_a_claim_is_said_before_the_time_of_the_cluster_has_begun() -> None:
+async def test_only_a_claim_is_proposed_before_cluster_time_has_started() -> None:
     log = Log()
     begun = False
     proposer = Proposer(

@@ -88,7 +88,7 @@ def test_a_key_of_the_future_may_be_right_a_moment_later() -> None:
     assert isinstance(ahead, Unavailable)
 
 
-def test_the_same_code_is_the_same_error_at_every_door() -> None:
+def test_a_rejection_code_maps_to_its_error_class() -> None:
     assert isinstance(told(Rejected("key_conflict")), KeyConflict)
     assert isinstance(told(Rejected("wrong_state", FACTS)), WrongState)
 
@@ -100,7 +100,7 @@ def test_a_code_that_nobody_foresaw_is_told_as_it_is() -> None:
     assert isinstance(later, Unavailable)
 
 
-def test_nobody_knows_what_became_of_a_key_that_is_too_old() -> None:
+def test_a_key_that_is_too_old_is_an_indefinite_error() -> None:
     # After an unknown outcome its execution may have ended and be forgotten: whoever is told that
     # nothing happened does it again.
     assert not rejections.rejection_error(Rejected("too_old"), key="k").definite

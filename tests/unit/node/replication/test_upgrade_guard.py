@@ -53,9 +53,7 @@ def test_the_end_of_an_upgrade_never_reaches_the_log_while_an_old_node_reads_it(
     assert refused.value.definite
 
 
-async def test_an_older_leader_refuses_a_newer_command_and_nothing_that_was_said_beside_it() -> (
-    None
-):
+async def test_an_older_leader_refuses_a_newer_command_but_not_the_rest_of_its_batch() -> None:
     nodes = Cluster("n2")
     nodes.fails = [InvalidInput("n1 sent a command of a kind that this version does not know")]
     async with asyncio.TaskGroup() as group:

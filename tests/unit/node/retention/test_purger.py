@@ -97,7 +97,7 @@ async def test_counting_goes_on_when_a_full_disk_had_no_room_for_it() -> None:
     assert purges.usage == used
 
 
-async def test_what_is_older_than_its_time_is_due() -> None:
+async def test_data_older_than_its_retention_is_due() -> None:
     ended = NOW_MS + 90 * DAY_MS
     bench = Bench(Shelf({COMPLETED: [ended], FAILED: [ended]}))
     assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {
@@ -119,7 +119,7 @@ async def test_a_class_that_is_too_large_loses_a_tenth_of_its_oldest() -> None:
     }
 
 
-async def test_it_keeps_what_ended_a_moment_ago_however_large_it_is() -> None:
+async def test_a_size_limit_spares_recently_ended_executions() -> None:
     """Somebody may still wait for that, as an execution for one that it started."""
     shelf = Shelf(used=[Usage("completed_documents", 30, 10**6)])
     bench = Bench(shelf, completed_documents_bytes_max=100_000)
@@ -127,7 +127,7 @@ async def test_it_keeps_what_ended_a_moment_ago_however_large_it_is() -> None:
     assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {}
 
 
-async def test_it_loses_no_more_before_it_was_counted_again() -> None:
+async def test_a_size_limit_purges_no_more_until_usage_is_counted_again() -> None:
     """While room is scarce there is a round each second, and a count each minute."""
     ends = [NOW_MS + 99 * DAY_MS + number for number in range(30)]
     used = [Usage("timelines", 30, 10**6)]
@@ -204,7 +204,7 @@ async def test_a_process_that_says_retain_has_a_horizon_where_something_ended() 
     assert await bench.purges.due_process_cutoffs() == []
 
 
-async def test_it_goes_on_in_slices_until_nothing_is_left() -> None:
+async def test_a_purge_continues_in_slices_until_nothing_is_left() -> None:
     bench = Bench(Shelf())
     for number in range(5):
         token = bench.replica.start(f"e{number}", input=stored(f"d{number}"))

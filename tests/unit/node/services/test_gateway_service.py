@@ -125,7 +125,7 @@ async def submitted(parts: Parts) -> d.SubmitReply:
 @pytest.mark.parametrize(
     "refusal", [NotFound("no process echo"), StorageFull("full"), InMaintenance("closed")]
 )
-async def test_what_came_by_another_node_a_moment_ago_is_known_after_catching_up(
+async def test_a_refused_submission_is_retried_after_catching_up(
     refusal: MoleculeError,
 ) -> None:
     """A process, or a key: who asks again would hear for certain that nothing was accepted."""
@@ -136,12 +136,12 @@ async def test_what_came_by_another_node_a_moment_ago_is_known_after_catching_up
     assert parts.said[:3] == ["submit", "read_behind", "submit"]
 
 
-async def test_what_was_accepted_is_told_although_nobody_may_wait_any_more() -> None:
+async def test_an_accepted_submission_is_returned_even_when_no_waiter_slot_is_free() -> None:
     reply = await submitted(Parts())
     assert (reply.results[0].execution, reply.results[0].state) == ("e1", "ASSIGNED")
 
 
-async def test_a_copy_that_stays_behind_hides_nobody_that_was_accepted() -> None:
+async def test_a_lagging_replica_does_not_hide_an_accepted_execution() -> None:
     parts = Parts()
     parts.is_behind = True
     asked = d.SubmitRequest(process="echo", wait_ms=1000)
@@ -217,7 +217,7 @@ async def test_without_any_leader_a_read_is_as_old_as_the_newest_entry() -> None
 
 
 @pytest.mark.parametrize("lost", [OutcomeUnknown("the link broke"), DeadlineExceeded("too late")])
-async def test_who_could_not_even_look_has_done_nothing(lost: MoleculeError) -> None:
+async def test_a_failed_read_barrier_is_a_definite_error(lost: MoleculeError) -> None:
     """People pause, drain or decide behind it, and were told that it may have happened."""
 
     async def read_behind() -> None:

@@ -178,7 +178,7 @@ async def test_a_newcomer_is_admitted_under_the_name_of_its_certificate() -> Non
     ],
     ids=lambda command: str(command.WhichOneof("kind")),
 )
-async def test_a_node_says_neither_a_leaders_word_nor_one_of_another_node(
+async def test_a_node_cannot_propose_leader_commands_or_those_of_another_node(
     command: c.Command,
 ) -> None:
     parts = Parts()
@@ -248,7 +248,7 @@ async def test_a_worker_node_does_not_speak_for_people(command: c.Command) -> No
     assert parts.reached == []
 
 
-def test_what_worker_nodes_say_is_not_taken_for_the_word_of_people() -> None:
+def test_commands_of_worker_nodes_are_not_operator_commands() -> None:
     own = [
         *(c.Command(**{kind: {}}) for kind in sorted(WORKER_COMMANDS)),  # type: ignore[arg-type]
         *(c.Command(**{kind: {}}) for kind in ("register_node", "report_worker_death")),  # type: ignore[arg-type]
@@ -294,7 +294,7 @@ def running(run: RunVolatile) -> PeerService:
     )
 
 
-async def test_what_is_told_of_a_volatile_execution_before_its_end_is_sent_first() -> None:
+async def test_a_volatile_response_is_streamed_before_the_final_result() -> None:
     async def run(asked: p.VolatileRequest, more: OnVolatileReply) -> w.VolatileSaid:
         assert asked.at_once
         more(w.VolatileSaid(answer=c.HttpAnswer(status=202)))

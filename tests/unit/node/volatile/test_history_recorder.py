@@ -12,7 +12,7 @@ def a_record(process: str = "quotes", state: str = "COMPLETED", **fields: Any) -
     return c.VolatileRecord(execution="v1", process=process, state=state, **fields)
 
 
-async def test_one_of_so_many_of_each_process_is_recorded_and_what_failed() -> None:
+async def test_every_nth_execution_of_a_process_and_every_failure_is_recorded() -> None:
     node = Node()
     node.records._limits = Limits(volatile_sample_every=3)
     for number in range(7):

@@ -14,7 +14,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from tests.unit.node.volatile.fake_node import ANSWER, Node, Worker
 
 
-async def test_it_runs_on_the_node_that_was_asked_and_nothing_is_proposed() -> None:
+async def test_a_volatile_execution_runs_on_the_receiving_node_without_a_proposal() -> None:
     node = Node()
     (result,) = await node.ask()
     assert (result.state, result.volatile, result.execution[0]) == ("COMPLETED", True, "v")
@@ -28,7 +28,7 @@ async def test_a_durable_process_is_left_alone() -> None:
     assert await node.dispatcher.submit(ADMIN, asked, 0) is None
 
 
-async def test_without_a_place_here_the_least_loaded_other_node_runs_it() -> None:
+async def test_a_draining_node_forwards_to_the_least_loaded_other_node() -> None:
     node = Node()
     node.is_draining = True
     node.replica.start("e1", "n2")
@@ -65,7 +65,7 @@ async def test_a_lost_try_is_repeated_elsewhere_under_the_same_id() -> None:
     assert node.counts("retried") == {'molecule_volatile_retried_total{process="quotes"}': 2.0}
 
 
-async def test_what_loses_everybody_is_given_up_with_the_limit_named() -> None:
+async def test_an_execution_that_loses_every_worker_fails_and_names_the_limit() -> None:
     node = Node(Worker(Unavailable("w1 ended")))
     for name in ("n2", "n3"):
         node.others.script[name] = [w.VolatileSaid(lost="w1 ended", node=name)]
@@ -149,13 +149,13 @@ async def test_only_a_voter_with_the_extra_is_tried() -> None:
     assert "needs the `kafka` extra" in result.refused_message
 
 
-async def test_who_does_not_wait_is_refused() -> None:
+async def test_a_submission_without_wait_is_refused() -> None:
     with pytest.raises(InvalidInput, match="must wait"):
         await Node().ask(wait_ms=0)
 
 
 @pytest.mark.parametrize("field", ["priority", "expires_in_ms", "expires_at_ms"])
-async def test_what_has_no_effect_is_refused(field: str) -> None:
+async def test_priority_and_expiry_are_refused(field: str) -> None:
     given: dict[str, Any] = {field: 1}
     with pytest.raises(InvalidInput, match="no effect"):
         await Node().ask(**given)

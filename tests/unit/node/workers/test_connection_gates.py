@@ -122,7 +122,7 @@ async def test_a_failure_that_is_told_again_counts_once() -> None:
     assert [command.record_calls.failures for command in node.forwarder.commands] == [1]
 
 
-async def test_a_failure_that_another_word_brought_along_counts_once() -> None:
+async def test_a_failure_committed_with_another_report_counts_once() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
     result = (node.gates.report(a_failure(1)), node.gates.report(a_failure(2)))
@@ -134,7 +134,7 @@ async def test_a_failure_that_another_word_brought_along_counts_once() -> None:
     assert sum(one.record_calls.failures for one in node.forwarder.commands) == 3
 
 
-async def test_failures_told_together_are_one_command_after_the_first() -> None:
+async def test_concurrent_failure_reports_share_a_command_after_the_first() -> None:
     node = Node(CRM)
     await asyncio.gather(*(node.gates.report(a_failure(call)) for call in range(10)))
     result = [command.record_calls.failures for command in node.forwarder.commands]
@@ -143,7 +143,7 @@ async def test_failures_told_together_are_one_command_after_the_first() -> None:
     assert crm(node.replica).trips == 1
 
 
-async def test_what_could_not_be_said_is_said_by_whoever_counted_on_it() -> None:
+async def test_failures_of_a_refused_proposal_are_proposed_by_the_next_reporter() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
     result = [node.gates.report(a_failure(call)) for call in range(3)]
@@ -152,7 +152,7 @@ async def test_what_could_not_be_said_is_said_by_whoever_counted_on_it() -> None
     assert crm(node.replica).trips == 1
 
 
-async def test_those_who_ask_together_share_a_command() -> None:
+async def test_concurrent_permit_requests_share_a_command() -> None:
     node = Node(FAST)
     names = [f"e{number}" for number in range(1, 11)]
     node.start(*names)
@@ -164,14 +164,14 @@ async def test_those_who_ask_together_share_a_command() -> None:
     assert node.gates.throttled_s[ENVIRONMENT, "crm"] > 0
 
 
-async def test_who_would_have_to_wait_long_is_held() -> None:
+async def test_a_request_with_a_long_wait_for_its_permit_is_held() -> None:
     node = Node(SLOW)
     node.start("e1", "e2")
     assert (await node.ask("e1")).held == ""
     assert (await node.ask("e2")).held == "rate"
 
 
-async def test_newcomers_stand_behind_those_that_wait() -> None:
+async def test_a_new_request_queues_after_existing_waiters() -> None:
     node = Node(FAST)
     node.start("e1", "e2")
     hold(node.replica, "e1")
@@ -179,7 +179,7 @@ async def test_newcomers_stand_behind_those_that_wait() -> None:
     assert node.forwarder.commands == []
 
 
-async def test_who_waits_while_its_process_is_paused_holds_up_nobody_else() -> None:
+async def test_a_waiter_of_a_paused_process_blocks_no_other_process() -> None:
     node = Node(FAST)
     node.replica.deploy("other")
     node.start("e1")

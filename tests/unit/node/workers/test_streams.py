@@ -106,7 +106,7 @@ async def test_a_worker_that_dies_while_it_is_written_to_ends_its_stream_without
         running.cancel()
 
 
-async def test_a_worker_that_dies_before_it_says_who_it_is_is_nobody() -> None:
+async def test_a_worker_that_dies_before_its_hello_never_becomes_ready() -> None:
     node = Node()
 
     async def silent() -> AsyncIterator[w.FromWorker]:
@@ -168,7 +168,7 @@ async def test_a_worker_is_told_that_its_step_is_known_here() -> None:
             task.cancel()
 
 
-async def test_what_a_trigger_said_is_given_up_with_its_worker() -> None:
+async def test_a_trigger_submission_is_cancelled_when_its_worker_disconnects() -> None:
     """The next worker has the trigger under the same token, and reads the source again."""
     node = Node()
     async with asyncio.TaskGroup() as group:

@@ -252,7 +252,7 @@ def test_an_installed_journal_drops_entries_that_contradict_the_snapshot() -> No
     assert (after.head, after.last_index) == (SnapshotMark(6, 3), 6)
 
 
-def test_what_is_to_be_archived_stays_over_a_restart_and_is_handed_out_once() -> None:
+def test_entries_to_archive_survive_a_restart_and_are_read_once() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
     allocate_space(journal)
@@ -283,7 +283,7 @@ def test_what_is_to_be_archived_stays_over_a_restart_and_is_handed_out_once() ->
     assert not after.archive_buffer.has_entries_after(1640)
 
 
-def test_whoever_archives_too_slowly_is_told_that_the_log_has_gone() -> None:
+def test_entries_beyond_the_archive_limit_are_no_longer_available() -> None:
     journal = Journal.create(MemoryFiles(), bounds=replace(SMALL, bytes_kept_for_archive=3_000))
     journal.archive_buffer.retain_after(5)
     fill(journal, 20)
@@ -296,7 +296,7 @@ def test_whoever_archives_too_slowly_is_told_that_the_log_has_gone() -> None:
     assert journal.archive_buffer.has_entries_after(75)
 
 
-def test_what_nobody_archives_does_not_grow_with_each_restart() -> None:
+def test_unarchived_entries_do_not_accumulate_across_restarts() -> None:
     files, bounds = MemoryFiles(), replace(SMALL, bytes_kept_for_archive=100_000)
     journal = Journal.create(files, bounds=bounds)
     for _ in range(6):

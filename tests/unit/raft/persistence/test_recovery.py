@@ -349,7 +349,7 @@ def test_a_spare_of_another_size_is_thrown_away() -> None:
     assert files.names() == [FIRST]
 
 
-def test_what_a_killed_process_had_not_synced_is_synced_before_it_is_believed() -> None:
+def test_recovery_syncs_the_unsynced_writes_of_a_killed_process() -> None:
     files = a_disk(batches=1)
     journal = open_journal(files, bounds=SMALL)
     fill(journal, 2)

@@ -223,7 +223,7 @@ def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why()
     assert "a different data directory" in (newcomer.join_wait_reason or "")
 
 
-def test_whoever_was_removed_stops_however_long_it_took_part() -> None:
+def test_a_member_stops_once_its_removal_is_committed() -> None:
     newcomer = a_joining_node()
     newcomer.handle_message("a", a_member().frame(GROWN, GROWN).formation)
     newcomer.saved()
@@ -248,7 +248,7 @@ def test_the_same_node_returns_with_another_folder() -> None:
     assert newcomer.stop_reason is None
 
 
-def test_a_founder_of_one_that_was_emptied_stops_once_it_hears_a_member() -> None:
+def test_an_emptied_single_founder_stops_when_it_hears_a_member() -> None:
     emptied = Formation(cluster="test", me="a", voters=("a",), birth="a2")
     while emptied.take_unsaved():
         emptied.saved()
@@ -266,7 +266,7 @@ def of_another_cluster(name: str) -> Formation:
     return Formation("test", name, NAMES, births[name], promised=births, is_formed=True)
 
 
-def test_a_folder_of_another_cluster_of_the_same_names_ends_nobody_but_itself() -> None:
+def test_a_folder_of_another_cluster_with_the_same_names_stops_only_its_own_node() -> None:
     forming = formed()
     forming.members["b"] = of_another_cluster("b")
     forming.tell_all()
@@ -276,7 +276,7 @@ def test_a_folder_of_another_cluster_of_the_same_names_ends_nobody_but_itself() 
     assert "emptied" in (forming.members["b"].stop_reason or "")
 
 
-def test_one_member_alone_does_not_end_a_voter_when_each_knows_the_other_otherwise() -> None:
+def test_a_single_conflicting_member_does_not_stop_a_voter() -> None:
     forming = formed()
     forming.members["b"] = of_another_cluster("b")
     for _ in range(3):

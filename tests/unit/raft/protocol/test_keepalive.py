@@ -9,7 +9,7 @@ def a_leader(*others: str, now: float = 0.0) -> KeepAliveRounds:
     return rounds
 
 
-def test_a_round_is_a_majoritys_when_one_of_two_followers_answered() -> None:
+def test_an_answer_from_one_of_two_followers_gives_a_keepalive_its_majority() -> None:
     rounds = a_leader("b", "c")
     number = rounds.start_round(1.0)
     assert rounds.majority_round() < number

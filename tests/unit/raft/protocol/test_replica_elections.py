@@ -26,7 +26,7 @@ def test_one_leader_is_elected() -> None:
     assert {voters[name].replica.leader_id for name in voters.names} == {leader}
 
 
-def test_nobody_campaigns_while_the_leader_lives() -> None:
+def test_no_voter_campaigns_while_the_leader_is_alive() -> None:
     voters = Voters()
     voters.leader()
     before = terms(voters)

@@ -93,7 +93,7 @@ def test_at_most_one_append_is_unanswered_for_each_follower() -> None:
     assert sorted(appends) == sorted(set("abc") - {leader})
 
 
-def test_what_came_meanwhile_travels_in_the_next_append() -> None:
+def test_pending_proposals_are_batched_into_the_next_append() -> None:
     voters = Voters()
     leader = voters.leader()
     voters.run(0.2)
@@ -169,7 +169,7 @@ def test_the_outcome_is_unknown_to_a_leader_that_was_cut_off() -> None:
     assert not voters[leader].replica.is_leader
 
 
-def test_what_a_cut_off_leader_wrote_gives_way_to_what_was_committed() -> None:
+def test_entries_of_a_partitioned_leader_are_replaced_by_committed_ones() -> None:
     voters = Voters()
     old = voters.leader()
     voters.cut(old)

@@ -205,7 +205,7 @@ def test_a_leader_that_is_cut_off_grows_old_from_the_last_majority_on() -> None:
     assert 2.4 <= age(voters, leader) <= 2.7
 
 
-def test_what_is_not_applied_yet_makes_a_voter_as_old_as_what_is() -> None:
+def test_a_voter_is_as_stale_as_its_applied_index() -> None:
     voters = Voters()
     leader = voters.leader()
     voters.run(0.5)

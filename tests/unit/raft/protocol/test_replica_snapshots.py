@@ -78,7 +78,7 @@ def install(voters: Voters, name: str, mark: SnapshotMark, *, sent_by: str) -> N
     voters.connect(name)
 
 
-def test_what_is_committed_while_a_snapshot_travels_is_kept_for_its_receiver() -> None:
+def test_entries_committed_during_a_snapshot_transfer_are_kept_for_its_receiver() -> None:
     voters, leader, behind, mark = a_cluster_with_one_far_behind()
     voters.run(0.2)
     later = [b"later %d" % number for number in range(5 * SMALL.entries_kept)]

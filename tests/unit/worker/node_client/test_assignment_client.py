@@ -43,7 +43,7 @@ class RecordingChannel:
         return w.CallAnswer(done=True, outcomes=[w.WordOutcome(applied=True)])
 
 
-async def test_a_word_with_many_long_lines_fits_into_an_entry() -> None:
+async def test_a_commit_with_many_long_timeline_rows_fits_into_an_entry() -> None:
     """One that does not would end the execution as FAILED, although all of it was done."""
     heard = RecordingChannel()
     text = "x" * LIMITS.timeline_text_length_max
@@ -78,7 +78,7 @@ async def test_the_end_tells_how_many_documents_came_out() -> None:
     assert heard.word.commands[0].end_attempt.documents == 3
 
 
-async def test_a_confirmation_names_the_checkpoint_that_is_said_with_it() -> None:
+async def test_a_confirmation_names_the_checkpoint_of_its_commit() -> None:
     """Held up behind that it would speak of a later try of the same effect."""
     heard = RecordingChannel()
     confirmed = (Confirmed(EffectKey("a"), "failed_definitely"),)
@@ -106,7 +106,7 @@ async def test_an_iteration_whose_output_is_too_large_says_what_to_do() -> None:
     assert "document_bytes_max" in refused.value.message
 
 
-async def test_an_input_that_no_door_takes_is_refused_here() -> None:
+async def test_an_oversized_dispatch_input_is_refused_in_the_worker() -> None:
     heard = RecordingChannel()
     asked = w.DispatchAsk(input=b"x" * (LIMITS.submission_body_bytes_max + 1))
     outcome = await AssignmentClient(heard, "e1", 1, LIMITS).dispatch(asked)
@@ -114,7 +114,7 @@ async def test_an_input_that_no_door_takes_is_refused_here() -> None:
     assert heard.size_bytes == 0
 
 
-async def test_who_lost_its_execution_starts_no_other() -> None:
+async def test_a_dispatch_with_a_stale_token_is_fenced() -> None:
     class Stale(RecordingChannel):
         async def call(self, message: w.FromWorker) -> w.CallAnswer:
             return w.CallAnswer(done=True, outcomes=[w.WordOutcome(code="stale_token")])
@@ -123,7 +123,7 @@ async def test_who_lost_its_execution_starts_no_other() -> None:
         await AssignmentClient(Stale(), "e1", 1, LIMITS).dispatch(w.DispatchAsk())
 
 
-async def test_a_notice_that_tells_a_whole_document_fits_into_an_entry() -> None:
+async def test_an_oversized_notification_is_truncated_and_redacted() -> None:
     heard, redactor = RecordingChannel(), Redactor()
     redactor.learn("chat", "aVerySecretWord")
     people = ClusterOperations(AssignmentClient(heard, "e1", 1, LIMITS, redactor), "e1", 1, 0)

@@ -14,7 +14,7 @@ class Machine:
         self.at_s += seconds
 
 
-def test_before_the_first_word_there_is_no_time() -> None:
+def test_the_time_is_zero_before_the_first_update() -> None:
     assert Machine().clock.now_ms() == 0
 
 

@@ -46,7 +46,7 @@ def test_every_form_is_taken_out(redactor: Redactor, form: str) -> None:
 
 @pytest.mark.parametrize("user", ["", "m", "me", "bob"])
 @pytest.mark.parametrize("behind", ["", "x", "xy"])
-def test_it_is_found_inside_of_a_longer_text_in_base64(
+def test_a_secret_is_found_inside_a_longer_base64_string(
     redactor: Redactor, user: str, behind: str
 ) -> None:
     result = redactor.text(base64.b64encode(f"{user}:{SECRET}{behind}".encode()).decode())
@@ -69,7 +69,7 @@ def test_short_values_are_no_secrets_and_leave_texts_readable() -> None:
     assert redactor.text("step 12 failed") == "step 12 failed"
 
 
-def test_what_people_see_of_an_execution_is_clean(redactor: Redactor) -> None:
+def test_dead_letters_and_timeline_notes_are_redacted(redactor: Redactor) -> None:
     failure = Failure(ErrorClass.PERMANENT, "http_401", f"refused {SECRET}", "tell")
     echoed = {"headers": {"x": [SECRET, 1, None]}, "raw": SECRET.encode()}
     document = Document(DocumentId("0"), echoed, properties={"seen": SECRET})
@@ -105,7 +105,7 @@ def test_long_keys_do_not_crowd_out_what_was_learnt_before(monkeypatch: pytest.M
     assert SECRET not in redactor.text(f"refused: {SECRET}")
 
 
-async def test_long_texts_are_looked_through_beside_the_loop(
+async def test_long_strings_are_redacted_off_the_event_loop(
     redactor: Redactor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With many secrets eight megabytes take three seconds: longer than a lease."""

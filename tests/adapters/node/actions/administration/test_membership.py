@@ -84,7 +84,7 @@ async def test_a_node_that_holds_work_does_not_leave(gateway: GatewayFixture) ->
     ("dead", "ended", "reason"),
     [(True, False, "is up"), (False, True, "is lost")],
 )
-async def test_whether_a_node_that_leaves_is_dead_must_be_said_rightly(
+async def test_the_dead_flag_of_a_leave_must_match_the_state_of_the_node(
     gateway: GatewayFixture,
     dead: bool,
     ended: bool,
@@ -106,7 +106,7 @@ async def test_a_dead_worker_node_leaves_without_a_change_of_voters(
     assert (gateway.changes, "n2" in gateway.node.state.nodes) == ([], False)
 
 
-async def test_one_that_was_let_in_and_never_came_is_told_to_stay_away(
+async def test_an_admitted_node_that_never_joined_can_be_removed(
     gateway: GatewayFixture,
 ) -> None:
     made = c.CreateJoinToken(digest="d", role="voter", lifetime_ms=1_000)

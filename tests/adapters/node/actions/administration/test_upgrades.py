@@ -64,7 +64,7 @@ async def test_an_upgrade_is_followed_and_made_final_when_the_last_node_is_new(
     assert result["upgrades"][-1]["reason"] == "a quiet week"
 
 
-async def test_a_voter_that_never_told_its_software_holds_up_the_end(
+async def test_a_voter_with_an_unknown_version_blocks_finalizing_an_upgrade(
     gateway: GatewayFixture,
 ) -> None:
     begin_old(gateway)
@@ -81,7 +81,7 @@ async def test_a_sound_cluster_may_be_upgraded(gateway: GatewayFixture) -> None:
     assert set(found) >= {"finalized", "versions", "log", "documents", "disk"}
 
 
-async def test_what_stands_against_an_upgrade_is_told(gateway: GatewayFixture) -> None:
+async def test_the_upgrade_check_lists_every_obstacle(gateway: GatewayFixture) -> None:
     begin_old(gateway)
     await register(gateway, "n1", NEW)
     await register(gateway, "n2", "0.1.0")

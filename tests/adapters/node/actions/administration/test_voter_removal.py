@@ -157,7 +157,7 @@ async def test_a_voter_that_ended_when_it_was_out_leaves_at_the_second_try(node:
     assert "n2" not in node.state.nodes
 
 
-async def test_the_last_word_of_what_has_ended_there_is_waited_for(
+async def test_a_leave_waits_for_the_final_acknowledgement_of_a_straggler(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(membership, "_PAUSE_S", 0.001)

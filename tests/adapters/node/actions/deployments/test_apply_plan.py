@@ -83,7 +83,9 @@ async def test_only_what_changed_is_told_as_changed(node: OneNode) -> None:
     ]
 
 
-async def test_settings_alone_tell_of_triggers_that_nothing_has_yet(node: OneNode) -> None:
+async def test_a_settings_only_plan_lists_trigger_changes_without_any_process(
+    node: OneNode,
+) -> None:
     site = Site(node)
     off = DEV.replace("dev", "prod").replace("on}", "off}")
     await site.apply("prod", settings_only=True, settings=off)
@@ -92,7 +94,9 @@ async def test_settings_alone_tell_of_triggers_that_nothing_has_yet(node: OneNod
     assert plan["settings"] == [{"name": "triggers.orders", "was": False, "becomes": True}]
 
 
-async def test_what_is_not_in_the_files_is_told_to_stay(node: OneNode) -> None:
+async def test_a_deployed_process_missing_from_the_files_is_planned_as_left_alone(
+    node: OneNode,
+) -> None:
     site = Site(node)
     await site.apply()
     plan = await site.plan(greet="")
@@ -120,7 +124,7 @@ async def test_a_secret_that_this_node_lacks_and_a_value_that_nobody_set_are_mis
     assert (await site.plan(settings=there))["processes"][1]["missing"] == []
 
 
-async def test_what_apply_refuses_its_plan_refuses(node: OneNode) -> None:
+async def test_a_plan_raises_the_same_errors_as_apply(node: OneNode) -> None:
     site = Site(node)
     with pytest.raises(InvalidProcess, match="base_url is missing"):
         await site.plan(settings="environment: dev\n")

@@ -111,7 +111,7 @@ async def test_a_rollback_to_where_nothing_leads_any_more_is_refused(node: OneNo
         await site.roll_back("orders")
 
 
-async def test_who_decided_by_what_is_no_longer_active_is_refused(node: OneNode) -> None:
+async def test_promote_and_rollback_refuse_a_stale_expected_version(node: OneNode) -> None:
     site = Acting(node)
     one, two = await site.greets(*TEXTS[:2])
     await site.greets(TEXTS[0], environment="prod")
@@ -126,7 +126,7 @@ async def test_who_decided_by_what_is_no_longer_active_is_refused(node: OneNode)
     assert (site.active(), site.active("prod")) == (two, one)
 
 
-async def test_another_decision_between_look_and_commit_wins(node: OneNode) -> None:
+async def test_a_rollback_conflicts_with_an_apply_that_commits_first(node: OneNode) -> None:
     class Slow:
         """Somebody else's apply is committed first."""
 
@@ -141,7 +141,7 @@ async def test_another_decision_between_look_and_commit_wins(node: OneNode) -> N
     assert len({site.active(), *await site.greets(TEXTS[2])}) == 1
 
 
-async def test_an_unknown_outcome_is_told_and_nothing_is_said_again(node: OneNode) -> None:
+async def test_a_rollback_with_an_unknown_outcome_is_not_proposed_again(node: OneNode) -> None:
     class Lossy:
         """Carries out what it is told, and its answer gets lost."""
 
@@ -162,7 +162,7 @@ async def test_an_unknown_outcome_is_told_and_nothing_is_said_again(node: OneNod
     assert (site.active(), lossy.said) == (one, 1)
 
 
-async def test_slips_are_told_with_what_there_is(node: OneNode) -> None:
+async def test_errors_of_promote_and_rollback_name_what_is_missing(node: OneNode) -> None:
     site = Acting(node)
     await site.apply()
     with pytest.raises(NotFound, match="no environment prod; existing environments: dev, test"):

@@ -53,7 +53,7 @@ async def ask(node: OneNode, execution: str, *correlations: str) -> None:
     )
 
 
-async def test_what_waits_is_listed_over_all_executions_page_by_page(node: OneNode) -> None:
+async def test_open_approvals_of_all_executions_are_listed_in_pages(node: OneNode) -> None:
     gateway = GatewayFixture(node)
     await ask(node, "e1", "c2", "c1")
     await node.submit("e2")
@@ -83,7 +83,9 @@ async def test_a_decision_is_taken_once_and_others_are_told_who_decided(node: On
     assert (shown["decision"]["choice"], shown["decision"]["by"]) == ("approve", "token:admin")
 
 
-async def test_who_decided_is_told_after_the_end_too(node: OneNode) -> None:
+async def test_a_second_decision_names_the_first_even_after_the_execution_ended(
+    node: OneNode,
+) -> None:
     gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
     await gateway.act("decide", "e1.c1", choice="approve")
@@ -92,7 +94,7 @@ async def test_who_decided_is_told_after_the_end_too(node: OneNode) -> None:
         await gateway.act("decide", "e1.c1", choice="reject")
 
 
-async def test_what_cannot_be_decided_is_refused_with_its_reason(node: OneNode) -> None:
+async def test_an_invalid_decision_is_refused_with_its_reason(node: OneNode) -> None:
     gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
     with pytest.raises(InvalidInput, match="choose one of approve, reject"):

@@ -118,7 +118,7 @@ async def test_failed_ones_are_tried_again_once_each(gateway: GatewayFixture) ->
     assert [node.state.executions[name].origin for name in again] == ["e1", "e2"]
 
 
-async def test_what_submits_waits_for_the_end_of_a_maintenance(gateway: GatewayFixture) -> None:
+async def test_a_bulk_retry_waits_for_the_end_of_maintenance(gateway: GatewayFixture) -> None:
     node = gateway.node
     token = await node.start("e1")
     await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
@@ -133,7 +133,7 @@ async def test_what_submits_waits_for_the_end_of_a_maintenance(gateway: GatewayF
 
 
 @pytest.mark.parametrize("full", ["disk", "queue"])
-async def test_what_submits_waits_for_room_however_long(
+async def test_a_bulk_retry_waits_for_capacity_without_filling_the_log(
     gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch, full: str
 ) -> None:
     node = gateway.node
@@ -159,7 +159,7 @@ async def test_what_submits_waits_for_room_however_long(
     assert await outcomes(gateway, result["id"]) == [("e1", "done")]
 
 
-async def test_what_ends_work_needs_no_room(
+async def test_a_bulk_cancel_runs_when_the_pending_limit_is_reached(
     gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await gateway.node.submit("e1")
@@ -208,7 +208,7 @@ async def test_an_action_that_must_wait_holds_no_other_up(
     assert await outcomes(gateway, "b2") == [("e2", "done")]
 
 
-async def test_letters_are_discarded_and_one_that_is_settled_is_told(
+async def test_a_bulk_discard_counts_an_already_discarded_dead_letter_as_done(
     gateway: GatewayFixture,
 ) -> None:
     await gateway.node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
@@ -246,7 +246,7 @@ async def test_a_slow_rate_does_one_and_rests(gateway: GatewayFixture) -> None:
         ("cancel", {"rate": "fast"}, "use a form such as 10/s"),
     ],
 )
-async def test_what_is_meant_must_be_said(
+async def test_a_bulk_action_with_invalid_arguments_is_refused(
     gateway: GatewayFixture, action: str, fields: dict[str, Any], error: str
 ) -> None:
     with pytest.raises(InvalidInput, match=error):

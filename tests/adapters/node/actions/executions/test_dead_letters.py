@@ -54,7 +54,9 @@ async def left(
     return [f"{node.state.index}.{number}" for number in range(len(values))]
 
 
-async def test_a_letter_shows_what_became_of_it(gateway: GatewayFixture) -> None:
+async def test_a_discarded_dead_letter_shows_who_discarded_it_and_why(
+    gateway: GatewayFixture,
+) -> None:
     first, second = await left(gateway.node, "e1", {"n": 1}, {"n": 2})
     shown = await gateway.act("discard", first, reason="it is old")
     assert (shown["state"], shown["settled_by"], shown["reason"]) == (
@@ -65,7 +67,7 @@ async def test_a_letter_shows_what_became_of_it(gateway: GatewayFixture) -> None
     assert await gateway.act("discard", first) == shown
 
 
-async def test_a_letter_of_what_came_again_after_a_restore_is_asked_about(
+async def test_a_redrive_verifies_the_effects_of_input_from_before_a_restore(
     gateway: GatewayFixture,
 ) -> None:
     node = gateway.node
@@ -190,7 +192,7 @@ async def test_the_worker_judges_where_it_may_begin(gateway: GatewayFixture) -> 
     assert (await gateway.read("deadletter", letter))["state"] == "open"
 
 
-async def test_a_plan_tells_where_it_would_begin_and_changes_nothing(
+async def test_a_redrive_plan_reports_its_first_step_and_changes_nothing(
     gateway: GatewayFixture,
 ) -> None:
     node = gateway.node
@@ -218,7 +220,7 @@ async def test_a_retry_of_what_began_in_the_middle_begins_there_too(
     assert execution.origin == "e1"
 
 
-async def test_what_cannot_be_re_driven_says_why(gateway: GatewayFixture) -> None:
+async def test_a_refused_redrive_or_discard_gives_its_reason(gateway: GatewayFixture) -> None:
     node = gateway.node
     with pytest.raises(NotFound, match="no dead letter"):
         await gateway.act("redrive", "7.7")
@@ -233,7 +235,7 @@ async def test_what_cannot_be_re_driven_says_why(gateway: GatewayFixture) -> Non
         await gateway.act("redrive", letter)
 
 
-async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(
+async def test_a_dead_letter_of_a_purged_execution_can_only_be_discarded(
     gateway: GatewayFixture,
 ) -> None:
     node = gateway.node
@@ -253,7 +255,7 @@ async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(
     assert (await gateway.act("discard", letter))["state"] == "discarded"
 
 
-async def test_settled_letters_alone_make_a_purge_due(gateway: GatewayFixture) -> None:
+async def test_settled_dead_letters_alone_make_a_purge_due(gateway: GatewayFixture) -> None:
     node = gateway.node
     (letter,) = await left(node, "e1", 1)
     purges = Purger(

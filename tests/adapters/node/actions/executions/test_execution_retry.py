@@ -87,7 +87,7 @@ async def test_retry_of_a_retry_keeps_the_first_origin(node: OneNode) -> None:
     assert node.state.executions[ExecutionId(third)].origin == "e1"
 
 
-async def test_what_came_again_after_a_restore_is_asked_about_in_each_try(node: OneNode) -> None:
+async def test_a_retry_verifies_the_effects_of_input_from_before_a_restore(node: OneNode) -> None:
     restored_ms = node.at_ms + 1_000
     await node.commit_command(
         begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore")
@@ -122,7 +122,7 @@ async def test_a_part_is_tried_again_with_its_execution_only(node: OneNode) -> N
         await retry(node, "e1~2", "again")
 
 
-async def test_what_was_taken_back_is_not_repeated_under_the_same_keys(node: OneNode) -> None:
+async def test_a_compensated_execution_cannot_be_retried(node: OneNode) -> None:
     """A target that honours effect keys would say that it is done, and do nothing."""
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
@@ -137,7 +137,9 @@ async def test_what_was_taken_back_is_not_repeated_under_the_same_keys(node: One
         await retry(node, "e1", "again")
 
 
-async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) -> None:
+async def test_an_execution_cannot_be_retried_after_one_of_its_retries_was_compensated(
+    node: OneNode,
+) -> None:
     """Its keys are the same: the target would say again that it is done."""
     await ended(node, "e1", "FAILED")
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
@@ -152,7 +154,7 @@ async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) 
             await retry(node, name, "once more")
 
 
-async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_something_back(
+async def test_a_repeated_retry_request_returns_the_same_execution_even_after_compensation(
     gateway: GatewayFixture,
 ) -> None:
     """It would else hear for certain that nothing was accepted."""
@@ -165,7 +167,7 @@ async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_somethi
     assert await gateway.retry("e1") == again
 
 
-async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode) -> None:
+async def test_compensation_blocks_a_retry_even_when_the_timeline_is_full(node: OneNode) -> None:
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
     rows = [c.StepRecord(step="many")] * node.state.bounds.timeline_rows_per_execution_max
     rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))

@@ -114,7 +114,7 @@ async def test_execution_goes_on_once_every_doubt_is_answered(node: OneNode) -> 
     assert state_of(node) is ExecutionState.PENDING
 
 
-async def test_one_answer_may_stand_for_all_doubts(node: OneNode) -> None:
+async def test_a_single_resolution_can_apply_to_all_effects_in_doubt(node: OneNode) -> None:
     await in_doubt(node, "a", "b")
     await resolve(node, "e1", all="done")
     assert state_of(node) is ExecutionState.PENDING
@@ -170,7 +170,7 @@ async def test_an_answer_is_never_given_again_for_a_later_doubt(
     assert state_of(node) is ExecutionState.IN_DOUBT
 
 
-async def test_a_key_is_settled_once_for_each_word(
+async def test_settling_a_key_is_not_proposed_again_after_an_unknown_outcome(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     recorded: list[bytes] = []

@@ -71,7 +71,7 @@ async def test_the_same_key_again_is_told_so(node: OneNode) -> None:
         await tell(node, value="another")
 
 
-async def test_what_cannot_be_told_is_refused_clearly(node: OneNode) -> None:
+async def test_an_invalid_signal_is_refused_with_its_reason(node: OneNode) -> None:
     with pytest.raises(NotFound, match="no execution e9"):
         await tell(node, "e9")
     await node.submit("e1")
@@ -96,7 +96,7 @@ async def test_an_execution_that_has_ended_waits_for_nothing(node: OneNode) -> N
         await tell(node)
 
 
-async def test_an_execution_can_be_told_so_much_only(node: OneNode) -> None:
+async def test_signals_per_execution_are_limited(node: OneNode) -> None:
     await node.submit("e1")
     most = node.state.bounds.signals_per_execution_max
     for number in range(most):

@@ -20,7 +20,9 @@ async def test_a_connection_is_paused_and_told_with_who_and_why(gateway: Gateway
     assert (result["steered"], result["breaker_state"]) == ("trip", "open")
 
 
-async def test_what_no_process_uses_has_no_levers(gateway: GatewayFixture) -> None:
+async def test_an_override_of_an_unused_connection_or_of_an_unknown_kind_is_refused(
+    gateway: GatewayFixture,
+) -> None:
     with pytest.raises(
         NotFound, match="no process deployed in this environment uses the connection other"
     ):
@@ -44,7 +46,7 @@ async def test_every_node_has_a_line_also_one_that_is_away(gateway: GatewayFixtu
 
 
 @pytest.mark.parametrize(("name", "error"), [("other", NotFound), ("guard:a", InvalidInput)])
-async def test_what_has_no_target_is_not_tested(
+async def test_an_unknown_connection_or_a_guard_cannot_be_tested(
     gateway: GatewayFixture, name: str, error: type[Exception]
 ) -> None:
     with pytest.raises(error):

@@ -68,7 +68,9 @@ async def test_rotation_needs_one_that_is_there(gateway: GatewayFixture) -> None
     assert opened(gateway) == "newer"
 
 
-async def test_what_cannot_be_kept_is_refused_by_name_and_limit(gateway: GatewayFixture) -> None:
+async def test_a_credential_with_a_bad_name_or_oversized_value_is_refused(
+    gateway: GatewayFixture,
+) -> None:
     with pytest.raises(InvalidInput, match="for example crm-token"):
         await put(gateway, name="test/CRM Token")
     allowed = gateway.node.limits.credential_bytes_max
@@ -78,7 +80,7 @@ async def test_what_cannot_be_kept_is_refused_by_name_and_limit(gateway: Gateway
     assert opened(gateway) == "x" * allowed
 
 
-async def test_nobody_sets_one_without_the_right(gateway: GatewayFixture) -> None:
+async def test_setting_a_credential_requires_authentication(gateway: GatewayFixture) -> None:
     asked = d.ActRequest(action="credential_set", id=NAME, json=b'{"value": "v"}')
     with pytest.raises(Unauthenticated, match=r"credential\.set"):
         await gateway.service.act(asked)

@@ -69,7 +69,7 @@ async def test_a_trigger_is_paused_shown_with_who_and_resumed(gateway: GatewayFi
     assert (await gateway.act("resume_trigger", LATE))["paused"] is False
 
 
-async def test_what_has_no_trigger_any_more_is_resumed_with_an_answer(
+async def test_resuming_a_trigger_that_was_removed_succeeds(
     gateway: GatewayFixture,
 ) -> None:
     """Not with an unknown outcome, which the gateway would ask about again for 15 seconds."""
@@ -98,7 +98,7 @@ async def test_a_schedule_fires_and_goes_back_and_others_say_why_not(
         await gateway.act("rewind_trigger", LATE, to="tomorrow")
 
 
-async def test_what_its_broker_keeps_cannot_be_rewound_here(gateway: GatewayFixture) -> None:
+async def test_unsupported_rewinds_and_fires_are_refused(gateway: GatewayFixture) -> None:
     await with_trigger(gateway, "kafka")
     with pytest.raises(Conflict, match="reset the consumer group on the broker"):
         await gateway.act("rewind_trigger", LATE, to="beginning")
@@ -176,7 +176,7 @@ async def test_a_process_is_frozen_and_stopped(gateway: GatewayFixture) -> None:
     assert gateway.node.state.counts[ExecutionState.CANCELLED] == 1
 
 
-async def test_what_is_held_back_is_measured_by_who_leads(gateway: GatewayFixture) -> None:
+async def test_only_the_leader_reports_override_metrics(gateway: GatewayFixture) -> None:
     metrics = NodeMetrics(software="1", limits=gateway.node.limits)
     await with_trigger(gateway)
     await gateway.node.submit("e1")

@@ -122,7 +122,9 @@ async def test_a_unique_key_belongs_to_one_row(gateway: GatewayFixture) -> None:
         await put(gateway, "2", 2, unique={"ref": "X"})
 
 
-async def test_what_is_too_large_names_its_limit(gateway: GatewayFixture) -> None:
+async def test_an_oversized_row_is_refused_with_the_name_of_its_limit(
+    gateway: GatewayFixture,
+) -> None:
     allowed = gateway.node.limits.table_row_bytes_max
     with pytest.raises(LimitExceeded, match="table_row_bytes_max"):
         await put(gateway, "1", "x" * allowed)

@@ -30,7 +30,7 @@ def to_tell(replica: Replica) -> list[str]:
     return [one.state for one in replica.state.alerts.fired.values() if one.needs_notification]
 
 
-def test_an_alert_is_to_be_told_when_it_begins_and_when_it_is_over() -> None:
+def test_an_alert_is_notified_when_it_fires_and_when_it_resolves() -> None:
     replica = Replica()
     assert record(replica, began=[began()]) == Applied(1)
     assert record(replica, began=[began()]) == Applied(0), "it fires already"
@@ -43,7 +43,7 @@ def test_an_alert_is_to_be_told_when_it_begins_and_when_it_is_over() -> None:
     assert to_tell(replica) == []
 
 
-def test_what_was_over_before_anybody_heard_of_it_is_not_told() -> None:
+def test_an_alert_resolved_before_its_first_notification_is_not_sent() -> None:
     replica = Replica()
     record(replica, began=[began()])
     record(replica, over=["1"])
@@ -70,7 +70,7 @@ def test_an_old_leader_changes_nothing() -> None:
     assert replica.state.alerts.fired == {}
 
 
-def test_somebody_takes_an_alert_on_once() -> None:
+def test_a_firing_alert_is_acknowledged_only_once() -> None:
     replica = Replica()
     taken = wire.AcknowledgeAlert(id="1", actor=ADA, reason="on my way")
     assert replica.say(acknowledge_alert=taken) == Rejected("unknown_alert", {"alert": "1"})

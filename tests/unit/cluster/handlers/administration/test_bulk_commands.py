@@ -70,7 +70,7 @@ def test_an_item_is_done_once_although_a_second_leader_says_it_again() -> None:
     assert (first, known(replica).outcomes) == ("PENDING", ["done", ""])
 
 
-def test_it_is_whole_after_a_restore_at_any_place() -> None:
+def test_a_partly_done_bulk_action_survives_a_snapshot() -> None:
     replica = Replica()
     names = [f"e{number}" for number in range(2 * bulk_commands.ITEMS_PER_ROW + 3)]
     begin(replica, *names)
@@ -86,7 +86,7 @@ def again(replica: Replica, name: str) -> wire.BulkStep:
     return wire.BulkStep(item=name, command=wire.Command(version=1, submit_execution=result))
 
 
-def test_what_has_no_room_now_is_for_later_with_all_behind_it() -> None:
+def test_a_bulk_retry_without_capacity_defers_all_later_items() -> None:
     """Else a newer one of the same key would be accepted before it."""
     replica = Replica(pending_executions_max=2)
     replica.submit("other")

@@ -26,7 +26,7 @@ def activate(replica: Replica, version: str) -> None:
     replica.say(activate_version=moved)
 
 
-def test_deployments_rollbacks_and_levers_are_told_with_who_and_why() -> None:
+def test_deployments_rollbacks_and_overrides_are_recorded_with_actor_and_reason() -> None:
     replica = Replica()
     activate(replica, "v2")
     activate(replica, "v1")
@@ -66,7 +66,7 @@ def test_an_upgrade_of_a_node_is_told_and_work_is_not() -> None:
     assert len(replica.state.controls.history) == before
 
 
-def test_a_restore_and_who_let_a_process_go_are_told() -> None:
+def test_a_restore_and_the_release_of_a_process_are_recorded() -> None:
     replica = Replica()
     begin = wire.BeginGeneration(generation=replica.at_ms, cause="restore")
     replica.say(begin_generation=begin)
@@ -81,7 +81,7 @@ def test_a_restore_and_who_let_a_process_go_are_told() -> None:
     ]
 
 
-def test_rows_and_purges_of_people_are_told_once_with_a_count() -> None:
+def test_repeated_table_edits_and_purges_are_recorded_once_with_a_count() -> None:
     replica = Replica()
     for key in ("de", "fr", "it"):
         change = wire.TableChange(table="rates", key=key, action="put", value="19")

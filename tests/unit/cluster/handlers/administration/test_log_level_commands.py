@@ -43,7 +43,7 @@ def test_a_level_counts_for_its_time_and_ends_by_itself() -> None:
     assert restored(replica).controls.log_levels == replica.state.controls.log_levels
 
 
-def test_what_is_over_or_taken_back_is_forgotten() -> None:
+def test_an_expired_or_reset_log_level_is_removed() -> None:
     replica = Replica()
     replica.deploy("files")
     set_level(replica)
@@ -64,7 +64,9 @@ def test_what_is_over_or_taken_back_is_forgotten() -> None:
         ("debug", MINUTE_MS, "nobody", "unknown_process"),
     ],
 )
-def test_what_makes_no_sense_is_refused(level: str, for_ms: int, process: str, why: str) -> None:
+def test_an_invalid_log_level_command_is_refused(
+    level: str, for_ms: int, process: str, why: str
+) -> None:
     assert reason(set_level(Replica(), level, for_ms, process)) == why
 
 

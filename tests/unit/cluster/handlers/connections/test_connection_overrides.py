@@ -40,7 +40,7 @@ def steer(replica: Replica, lever: str, **fields: object) -> Outcome:
 
 @pytest.mark.parametrize("policy", [FREE, CRM, LIMITED])
 @pytest.mark.parametrize(("lever", "back"), [("pause", "resume"), ("trip", "reset")])
-def test_nobody_calls_until_a_person_lets_them_and_then_few_go_first(
+def test_an_override_blocks_all_calls_and_lifting_it_resumes_them_gradually(
     policy: wire.GatePolicy, lever: str, back: str
 ) -> None:
     replica = a_replica(policy)
@@ -59,7 +59,7 @@ def test_nobody_calls_until_a_person_lets_them_and_then_few_go_first(
     assert state_checks.violations(replica.state) == []
 
 
-def test_who_was_let_through_and_has_not_called_yet_waits_again() -> None:
+def test_a_pause_revokes_unused_trial_passes() -> None:
     replica = a_replica(CRM)
     told(replica, 3)
     hold(replica, "e1")
@@ -69,14 +69,14 @@ def test_who_was_let_through_and_has_not_called_yet_waits_again() -> None:
     assert crm(replica).passes == {}
 
 
-def test_where_nobody_waits_all_may_call_at_once() -> None:
+def test_resuming_without_waiters_closes_the_breaker_at_once() -> None:
     replica = a_replica(CRM)
     steer(replica, "pause")
     steer(replica, "resume")
     assert phase(replica) == "closed"
 
 
-def test_of_two_levers_each_is_taken_back_by_itself() -> None:
+def test_pause_and_trip_are_lifted_independently() -> None:
     replica = a_replica(CRM)
     steer(replica, "trip")
     steer(replica, "pause")
@@ -96,7 +96,7 @@ def test_reset_closes_what_failures_opened_and_resume_does_not() -> None:
     assert phase(replica) == "closed"
 
 
-def test_what_was_reset_while_a_person_paused_it_is_not_open_afterwards() -> None:
+def test_a_breaker_reset_during_a_pause_lets_calls_resume_afterwards() -> None:
     replica = a_replica(CRM)
     told(replica, 3)
     hold(replica, "e1")
@@ -148,7 +148,7 @@ def test_a_version_that_comes_meanwhile_counts_when_the_limit_is_taken_back() ->
     assert (policy.rate_limit, policy.failures) == (0, 3)
 
 
-def test_a_lever_moved_twice_keeps_who_moved_it_first() -> None:
+def test_a_repeated_override_keeps_its_first_reason() -> None:
     replica = a_replica(FREE)
     steer(replica, "pause", reason="the desk moves")
     replica.at_ms += 5_000
@@ -164,18 +164,18 @@ def test_a_lever_moved_twice_keeps_who_moved_it_first() -> None:
         ("limit", {"rate_limit": 1}, "invalid"),
     ],
 )
-def test_a_senseless_lever_is_refused(lever: str, fields: dict[str, int], code: str) -> None:
+def test_an_invalid_override_is_refused(lever: str, fields: dict[str, int], code: str) -> None:
     replica = a_replica(FREE)
     assert reason(steer(replica, lever, **fields)) == code
     assert crm(replica).overrides == {}
 
 
-def test_an_unknown_connection_has_no_levers() -> None:
+def test_an_override_of_an_unknown_connection_is_refused() -> None:
     result = wire.SteerConnection(environment=ENVIRONMENT, connection="other", lever="pause")
     assert reason(a_replica(FREE).say(steer_connection=result)) == "unknown_connection"
 
 
-def test_why_tells_who_holds_the_calls_back_and_that_few_go_first_afterwards() -> None:
+def test_why_names_the_actor_of_a_pause_and_the_gradual_resume() -> None:
     replica = a_replica(FREE)
     steer(replica, "pause", reason="the desk moves")
     hold(replica, "e1")
@@ -195,7 +195,7 @@ def test_why_does_not_say_that_the_breaker_of_a_paused_connection_is_open() -> N
     assert "whose circuit breaker is closed" in place.text
 
 
-def test_levers_are_in_the_snapshot() -> None:
+def test_overrides_are_in_the_snapshot() -> None:
     replica = a_replica(CRM)
     steer(replica, "trip", reason="a")
     steer(replica, "pause", reason="b")

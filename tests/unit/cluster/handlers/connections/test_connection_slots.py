@@ -58,7 +58,7 @@ def test_no_more_are_under_way_than_may_be_at_once() -> None:
     assert reason(take(replica, "e3")) == ""
 
 
-def test_one_execution_may_have_several_and_the_same_one_again_is_one() -> None:
+def test_an_execution_may_hold_several_slots_and_a_repeated_take_counts_once() -> None:
     replica = a_replica(TWO)
     start(replica, "e1")
     assert [reason(take(replica, "e1", number=number)) for number in (1, 1, 2, 3)] == [
@@ -66,7 +66,7 @@ def test_one_execution_may_have_several_and_the_same_one_again_is_one() -> None:
     ]  # fmt: skip
 
 
-def test_a_place_is_handed_on_but_not_past_those_that_wait_for_longer() -> None:
+def test_a_slot_is_passed_on_but_not_ahead_of_older_waiters() -> None:
     replica = a_replica(wire.GatePolicy(connection="crm", at_once=1))
     start(replica, "e1", "e2")
     take(replica, "e2")
@@ -78,7 +78,7 @@ def test_a_place_is_handed_on_but_not_past_those_that_wait_for_longer() -> None:
     assert len(crm(replica).places) == 1, "what is refused changes nothing"
 
 
-def test_who_waits_goes_on_in_order_as_places_come_back() -> None:
+def test_waiters_resume_in_order_as_slots_are_released() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2", "e3", "e4", "e5")
     tokens = {name: replica.execution(name).token for name in ("e1", "e2")}
@@ -96,7 +96,7 @@ def test_who_waits_goes_on_in_order_as_places_come_back() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_who_was_accepted_first_need_not_stand_behind_those_that_wait() -> None:
+def test_an_execution_accepted_before_all_waiters_takes_a_slot_at_once() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2", "e3")
     hold(replica, "e2")
@@ -104,7 +104,7 @@ def test_who_was_accepted_first_need_not_stand_behind_those_that_wait() -> None:
     assert reason(take(replica, "e1")) == ""
 
 
-def test_who_waits_while_its_process_is_paused_holds_up_nobody_else() -> None:
+def test_a_waiter_of_a_paused_process_blocks_no_other_process() -> None:
     replica = a_replica(TWO)
     replica.deploy("other")
     start(replica, "e1")
@@ -116,7 +116,7 @@ def test_who_waits_while_its_process_is_paused_holds_up_nobody_else() -> None:
     assert reason(take(replica, "e2")) == ""
 
 
-def test_a_place_that_comes_back_wakes_the_leader_when_somebody_waits() -> None:
+def test_a_released_slot_wakes_the_leader_when_an_execution_waits() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2")
     take(replica, "e1")
@@ -129,7 +129,7 @@ def test_a_place_that_comes_back_wakes_the_leader_when_somebody_waits() -> None:
     assert not replica.result(give_place=given).changes.gate_opened
 
 
-def test_a_lost_worker_keeps_its_place_until_its_request_is_certainly_over() -> None:
+def test_a_lost_worker_keeps_its_slot_until_its_request_is_certainly_over() -> None:
     replica = a_replica(wire.GatePolicy(connection="crm", at_once=1))
     start(replica, "e1", "e2")
     take(replica, "e1")
@@ -143,14 +143,14 @@ def test_a_lost_worker_keeps_its_place_until_its_request_is_certainly_over() -> 
     assert len(crm(replica).places) == 1
 
 
-def test_a_word_of_an_old_token_takes_no_place() -> None:
+def test_a_stale_token_takes_no_slot() -> None:
     replica = a_replica(TWO)
     start(replica, "e1")
     assert reason(take(replica, "e1", token=99)) == "stale_token"
     assert crm(replica).places == {}
 
 
-def test_an_open_breaker_is_told_first() -> None:
+def test_an_open_breaker_refuses_a_slot_with_the_reason_breaker() -> None:
     both = wire.GatePolicy(
         connection="crm", failures=3, within_ms=10_000, open_ms=60_000, at_once=2
     )
@@ -160,7 +160,7 @@ def test_an_open_breaker_is_told_first() -> None:
     assert reason(take(replica, "e1")) == "breaker"
 
 
-def test_where_nobody_bounds_any_more_no_place_is_needed() -> None:
+def test_no_slot_is_recorded_after_the_limit_is_removed() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2", "e3")
     replica.say(
@@ -176,7 +176,7 @@ def test_where_nobody_bounds_any_more_no_place_is_needed() -> None:
     assert crm(replica).places == {}
 
 
-def test_time_that_was_set_forward_frees_no_place() -> None:
+def test_a_forward_clock_jump_frees_no_slot() -> None:
     replica = a_replica(wire.GatePolicy(connection="crm", at_once=1))
     start(replica, "e1", "e2")
     take(replica, "e1")
@@ -200,7 +200,7 @@ def test_places_are_in_the_snapshot() -> None:
     assert twin.state.connections == machine.state.connections
 
 
-def test_why_tells_how_many_are_under_way() -> None:
+def test_why_reports_how_many_requests_are_in_flight() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2", "e3")
     take(replica, "e1")

@@ -52,7 +52,7 @@ def test_a_version_is_used_once_even_after_the_credential_is_gone() -> None:
     assert isinstance(put(replica, 4, b"newest"), Applied)
 
 
-def test_said_again_it_changes_nothing() -> None:
+def test_a_repeated_credential_command_changes_nothing() -> None:
     replica = Replica()
     put(replica, 1)
     again = put(replica, 1)
@@ -91,7 +91,9 @@ def test_another_master_key_leaves_value_and_version() -> None:
         ({"sealed": wire.SealedValue(data_key=b"k", value=b"v")}, "sealed"),
     ],
 )
-def test_what_is_no_credential_is_refused(fields: dict[str, Any], field: str) -> None:
+def test_an_invalid_credential_is_refused_with_its_field(
+    fields: dict[str, Any], field: str
+) -> None:
     refused = put(Replica(), 1, **fields)
     assert reason(refused) == "invalid"
     assert refused.facts == {"field": field}
@@ -106,7 +108,7 @@ def test_sizes_and_their_sum_are_bounded() -> None:
     assert isinstance(put(replica, 3, b"y" * 1_000, name="b"), Applied), "it takes its own place"
 
 
-def test_triggers_of_the_environment_begin_anew_with_it() -> None:
+def test_setting_a_credential_restarts_the_triggers_of_its_environment() -> None:
     replica = Replica()
     replica.deploy("watch", trigger_on=True, has_trigger=True)
     given = wire.AssignTrigger(
@@ -141,7 +143,7 @@ def test_a_restored_state_has_them_and_their_last_version() -> None:
     assert state_checks.violations(restored.state) == []
 
 
-def test_people_see_who_and_when_and_workers_what_is_sealed() -> None:
+def test_operators_see_only_metadata_and_workers_get_the_encrypted_value() -> None:
     replica = Replica()
     put(replica, 1, environment="other")
     put(replica, 2)

@@ -73,7 +73,7 @@ def test_the_list_goes_on_in_one_execution_like_the_one_that_brought_the_last() 
     assert replica.state.collections == {}
 
 
-def test_a_document_is_added_once_however_often_it_is_said() -> None:
+def test_a_document_is_added_once_however_often_its_command_is_repeated() -> None:
     replica, (first, second, _) = three()
     replica.collect("e1", first, "f", "1", count=2)
     assert began(replica.collect("e1", first, "f", "1", count=2)) == ""
@@ -99,7 +99,7 @@ def test_keys_and_steps_have_lists_of_their_own() -> None:
     assert waiting(replica) == ["2", "3"]
 
 
-def test_who_ends_leaves_its_document_in_the_list() -> None:
+def test_a_collected_document_stays_in_the_list_after_its_execution_ends() -> None:
     replica, (first, second, third) = three()
     replica.collect("e1", first, "f", "1")
     replica.collect("e2", second, "g", "2")

@@ -70,7 +70,7 @@ def test_a_copy_that_was_held_up_behind_its_checkpoint_changes_nothing() -> None
     assert value(replica) == "2"
 
 
-def test_what_is_not_confirmed_outlives_a_checkpoint() -> None:
+def test_an_unconfirmed_table_result_survives_a_checkpoint() -> None:
     replica, (token,) = started("e1")
     replica.change("e1", token, "f1", condition="absent")
     replica.checkpoint("e1", token, 1)
@@ -157,7 +157,9 @@ def test_answers_that_nobody_confirms_are_bounded() -> None:
         ({"action": "burn"}, "action"),
     ],
 )
-def test_what_makes_no_sense_is_refused(change: dict[str, str], field: str) -> None:
+def test_an_invalid_table_change_is_refused_with_its_field(
+    change: dict[str, str], field: str
+) -> None:
     replica, (token,) = started("e1")
     for outcome in (replica.change("e1", token, "f1", **change), edit(replica, **change)):
         assert outcome == Rejected("invalid", {"field": field})
@@ -192,7 +194,7 @@ def test_a_key_counts_from_the_end_of_the_execution_that_claimed_it() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_nobody_waits_for_a_key_that_another_document_of_the_same_execution_has() -> None:
+def test_an_execution_does_not_wait_for_a_key_that_it_claimed_itself() -> None:
     replica, (token, other) = started("e1", "e2")
     assert answer(replica.claim("e1", token, "f1", wait=True)) == "claimed"
     assert answer(replica.claim("e1", token, "f2", wait=True)) == "duplicate"
@@ -248,7 +250,7 @@ def test_two_tries_at_a_time_have_a_claim_until_one_completes_or_both_have_faile
     assert state_checks.violations(replica.state) == []
 
 
-def test_who_fails_behind_another_try_that_completed_frees_nothing() -> None:
+def test_a_failed_retry_does_not_free_the_claim_of_a_completed_one() -> None:
     replica = Replica()
     tokens = {name: replica.start(name) for name in ("e1", "e2", "e3", "other")}
     for name in ("e1", "e2", "e3"):

@@ -42,7 +42,7 @@ def test_version_never_changes() -> None:
     assert next(iter(replica.state.versions.values())).priority == 0
 
 
-def test_an_execution_stays_on_its_version_whatever_becomes_active_and_whoever_has_it() -> None:
+def test_an_execution_keeps_its_version_after_an_activation_and_a_failover() -> None:
     replica = Replica()
     replica.start("e1", "n1")
     replica.submit("e2")
@@ -165,7 +165,7 @@ def test_bad_records_of_a_group_are_written_once() -> None:
     assert again.changes.dead_letters == []
 
 
-def test_place_in_the_name_of_a_group_does_not_go_back_by_a_word_that_comes_late() -> None:
+def test_a_stale_write_does_not_move_the_position_of_a_group_back() -> None:
     replica = Replica()
     replica.deploy("files", trigger_on=True, has_trigger=True)
     assign_trigger(replica)

@@ -61,7 +61,7 @@ def test_a_trigger_that_is_switched_changes_nothing_of_it() -> None:
     assert (orders(replica).replaced, way_back(replica)) == ("v1", ["v1"])
 
 
-def test_it_is_bounded_and_survives_a_snapshot() -> None:
+def test_rollback_history_is_bounded_and_survives_a_snapshot() -> None:
     replica = Replica()
     for number in range(2, deployment_commands.FORMER_MAX + 5):
         activate(replica, f"v{number}")

@@ -68,7 +68,7 @@ def test_another_decision_is_refused_with_the_first_one_and_the_same_again_is_no
     assert again.facts["repeated"] is True
 
 
-def test_it_is_refused_behind_the_time_out_and_while_the_execution_is_at_work() -> None:
+def test_a_decision_is_refused_while_the_execution_is_pending_or_running() -> None:
     replica = waiting()
     replica.say(
         release_execution=wire.ReleaseExecution(
@@ -82,12 +82,12 @@ def test_it_is_refused_behind_the_time_out_and_while_the_execution_is_at_work() 
 
 
 @pytest.mark.parametrize("of", ["c2", ""])
-def test_what_nobody_asks_cannot_be_decided(of: str) -> None:
+def test_a_decision_on_an_approval_that_is_not_awaited_is_refused(of: str) -> None:
     assert decide(waiting(), of=of) == Rejected("not_asked", {"state": "WAITING"})
     assert reason(decide(waiting(), "")) == "not_asked"
 
 
-def test_one_of_two_lets_the_execution_go_on_and_the_other_is_asked_again() -> None:
+def test_deciding_one_of_two_approvals_resumes_the_execution_and_the_other_is_asked_again() -> None:
     other = wire.Awaited(name="approval:ok", correlation="c2")
     replica = waiting(ASKS, other)
     decide(replica)
@@ -110,7 +110,7 @@ def test_after_the_end_only_the_same_decision_is_known() -> None:
     assert reason(decide(replica, "reject")) == "wrong_state"
 
 
-def test_who_decided_outlives_a_restart_of_the_replica() -> None:
+def test_a_decision_and_its_actor_survive_a_snapshot() -> None:
     replica = waiting()
     decide(replica)
     machine = replica.machine

@@ -149,7 +149,7 @@ def test_view_of_a_live_execution_has_the_fields_of_history() -> None:
     assert set(ended.changes.history[0].view) == set(live) - {"blocked_by_key"}
 
 
-def test_dead_letters_are_written_with_their_word_and_bounded() -> None:
+def test_dead_letters_are_written_once_with_their_checkpoint_and_bounded() -> None:
     replica = Replica(dead_letters_per_execution_max=2)
     token = replica.start("e1")
     letters = [wire.DeadLetter(document=f"d{number}", step="map") for number in range(2)]
@@ -263,13 +263,13 @@ def test_doubts_say_what_was_sent_where_and_when_it_may_be_denied() -> None:
     assert doubt["answer_not_before_ms"] == NOW_MS + 5_000 + 2_750
 
 
-def test_word_about_an_execution_that_never_was_is_refused() -> None:
+def test_a_command_for_an_unknown_execution_is_refused() -> None:
     replica = Replica()
     assert reason(replica.end("ghost", 1).outcomes[0]) == "unknown_execution"
     assert ExecutionId("ghost") not in replica.state.executions
 
 
-def test_each_late_word_is_counted_also_after_the_end() -> None:
+def test_each_stale_write_is_counted_even_after_the_end() -> None:
     replica = Replica()
     old = replica.start("e1")
     replica.say(report_node_death=wire.ReportNodeDeath(node="n1", life="1"))

@@ -62,7 +62,7 @@ def test_a_wait_holds_no_slot() -> None:
     assert [share.held for share in replica.state.shares.values()] == [0], "nor one of its process"
 
 
-def test_a_wait_without_a_time_is_never_due_and_ends_by_the_leaders_word() -> None:
+def test_a_wait_without_a_time_is_never_due_and_ends_when_released() -> None:
     replica = waiting(until_released=True, reason="breaker")
     assert list(replica.state.waits.due(NOW_MS * 2)) == []
     assert isinstance(release(replica), Applied)
@@ -192,7 +192,7 @@ def test_a_restart_gives_back_the_signals_that_the_position_had_taken() -> None:
     assert not replica.execution("e1").signals[SignalId("s1")].consumed
 
 
-def test_what_waits_and_what_was_told_outlive_a_restart_of_the_replica() -> None:
+def test_waits_and_signals_survive_a_snapshot() -> None:
     replica = waiting(awaited=[GO], wait_until_ms=NOW_MS + 5_000)
     told(replica, signal="s2", correlation="other")
     machine = replica.machine

@@ -48,7 +48,7 @@ def waiting(**fields: Any) -> Replica:
     return replica
 
 
-def test_one_effect_starts_one_execution_whoever_says_it_again() -> None:
+def test_an_effect_starts_one_execution_across_repeats_and_owners() -> None:
     replica = Replica()
     token = replica.start("e1")
     assert value(dispatch(replica, "e1", token, "e2")) == "e2"
@@ -61,7 +61,7 @@ def test_one_effect_starts_one_execution_whoever_says_it_again() -> None:
     assert list(replica.state.executions) == ["e1", "e2"]
 
 
-def test_it_is_remembered_for_its_holder_when_the_key_counts_no_more() -> None:
+def test_a_started_execution_is_remembered_beyond_the_dedup_window() -> None:
     replica = Replica(dedup_window_ms=1_000)
     token = replica.start("e1")
     dispatch(replica, "e1", token, "e2")
@@ -94,7 +94,7 @@ def test_a_chain_that_starts_itself_comes_to_its_end() -> None:
     assert refused == Rejected("limit", {"limit": "dispatch_depth_max"})
 
 
-def test_what_is_refused_is_not_remembered() -> None:
+def test_a_refused_start_is_not_remembered() -> None:
     replica = Replica(pending_executions_max=1)
     token = replica.start("e1")
     assert reason(dispatch(replica, "e1", token, "e2")) == "overloaded"
@@ -114,7 +114,7 @@ def test_the_end_of_what_it_waits_for_lets_it_go_on() -> None:
     assert list(execution.signals) == ["ended:e2"]
 
 
-def test_every_end_is_told_also_one_that_no_holder_said() -> None:
+def test_cancelling_a_started_execution_wakes_its_waiting_caller() -> None:
     replica = waiting()
     replica.say(cancel_execution=wire.CancelExecution(execution="e2"))
     assert replica.execution("e1").state is PENDING
@@ -178,7 +178,7 @@ def test_none_waits_for_one_that_needs_its_own_key() -> None:
     assert reason(refused) == "waits_for_itself"
 
 
-def test_what_it_starts_may_take_its_place() -> None:
+def test_an_execution_can_be_replaced_by_the_one_it_starts() -> None:
     replica = Replica()
     replica.deploy("latest", overlap="replace")
     token = replica.start("e1", process="latest")
@@ -187,7 +187,7 @@ def test_what_it_starts_may_take_its_place() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_a_restart_is_told_the_end_again() -> None:
+def test_a_restarted_caller_gets_the_end_signal_again() -> None:
     replica = Replica()
     replica.deploy("again", failover="restart")
     token = replica.start("e1", process="again")
@@ -203,7 +203,7 @@ def test_a_restart_is_told_the_end_again() -> None:
     assert value(dispatch(replica, "e1", later.value, "e3", wait=True, sequence=1)) == "e2"
 
 
-def test_who_waits_and_how_deep_outlive_a_restart_of_the_replica() -> None:
+def test_callers_and_depth_survive_a_snapshot() -> None:
     machine = waiting().machine
     twin = StateMachine.restore(
         machine.rows(), index=machine.index, term=1, rolling_hash=machine.rolling_hash

@@ -33,7 +33,7 @@ def test_hint_is_valid_on_a_free_node_where_nothing_waits() -> None:
     assert replica.execution("e1").node == "n1"
 
 
-def test_hint_is_refused_for_another_life_of_the_node() -> None:
+def test_hint_is_refused_for_another_incarnation_of_the_node() -> None:
     replica = Replica()
     assert verdict(replica, "e1", hint=hint(replica, life=-1)) == "stale_incarnation"
 
@@ -159,7 +159,7 @@ def test_process_takes_as_many_as_its_own_limit_and_others_still_fit() -> None:
     assert isinstance(replica.submit("e3"), Applied)
 
 
-def test_key_that_is_held_for_dead_letters_counts_like_work_and_is_told() -> None:
+def test_key_held_for_dead_letters_is_listed_and_counts_toward_the_pending_limit() -> None:
     replica = Replica(pending_executions_max=1)
     replica.deploy("ledger", keyed=True, on_dead_letter="hold_key")
     token = replica.start("e1", process="ledger", concurrency_key="a/b%2F")
@@ -172,7 +172,7 @@ def test_key_that_is_held_for_dead_letters_counts_like_work_and_is_told() -> Non
     assert isinstance(replica.submit("e2", process="ledger"), Applied)
 
 
-def test_what_is_parked_counts_like_work_at_the_door() -> None:
+def test_parked_execution_counts_toward_the_pending_limit() -> None:
     replica = Replica(pending_executions_max=1)
     token = replica.start("e1")
     replica.intend("e1", token, "k")

@@ -127,7 +127,7 @@ def test_a_deadline_cuts_a_wait_short_so_that_the_doubt_is_asked_about() -> None
     assert list(replica.state.waits.due(replica.at_ms)) == ["e1"]
 
 
-def test_not_begun_in_time_it_ends_without_running() -> None:
+def test_an_execution_not_started_in_time_expires_without_running() -> None:
     replica = a_replica(expires_ms=MINUTE_MS)
     replica.submit("e1", process="timed")
     assert reason(fail(replica, "expired")) == "too_early"
@@ -138,7 +138,7 @@ def test_not_begun_in_time_it_ends_without_running() -> None:
     assert ended(replica) is S.FAILED
 
 
-def test_what_has_begun_does_not_expire() -> None:
+def test_a_started_execution_does_not_expire() -> None:
     replica = a_replica(expires_ms=MINUTE_MS)
     token = replica.start("e1", process="timed")
     replica.end("e1", token, "PENDING")
@@ -238,7 +238,7 @@ def brought(replica: Replica, **fields: Any) -> Callable[[str], Outcome]:
     return bring
 
 
-def test_what_a_source_gives_out_again_and_again_is_new_after_no_window() -> None:
+def test_each_redelivery_of_an_event_extends_its_dedup_window() -> None:
     """It may not let the trigger mark or delete what was taken, for days."""
     replica = a_replica(dedup_window_ms=MINUTE_MS)
     bring = brought(replica, names_event=True)
@@ -287,7 +287,7 @@ def test_a_longer_window_remembers_longer_than_the_clusters_own() -> None:
     assert reason(keyed(replica, "o2", NOW_MS + 1, process="orders")) == "too_old"
 
 
-def test_how_old_a_new_key_may_be_is_told_by_the_window_of_its_own_process() -> None:
+def test_the_maximum_age_of_a_new_key_follows_the_window_of_its_process() -> None:
     replica = a_replica(dedup_window_ms=24 * 60 * MINUTE_MS)
     replica.deploy("brief", dedup_window_ms=MINUTE_MS)
     replica.at_ms += 2 * MINUTE_MS

@@ -14,7 +14,7 @@ from tests.unit.cluster.state.test_operator_controls import restored
 CAME = TraceContext(b"t" * 16, b"s" * 8, Sampling.YES)
 
 
-def test_it_is_kept_shown_and_handed_to_parts() -> None:
+def test_trace_context_is_stored_shown_and_passed_to_parts() -> None:
     replica = Replica()
     token = replica.start("e1", trace=CAME.packed)
     begin(replica, "e1", token, "k")

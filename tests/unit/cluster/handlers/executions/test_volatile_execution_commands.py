@@ -58,7 +58,7 @@ def test_a_recorded_one_has_every_field_that_a_kept_one_has() -> None:
     assert set(kept) - set(row.view) == {"blocked_by_key"}
 
 
-def test_what_is_no_sound_record_is_refused_and_nothing_of_it_is_written() -> None:
+def test_an_invalid_record_refuses_the_whole_command() -> None:
     for wrong in (
         record("e1"),
         record(state="ASSIGNED"),
@@ -103,7 +103,7 @@ def test_a_version_says_how_durable_it_is() -> None:
     assert reason(refused) == "invalid"
 
 
-def test_why_tells_where_it_ran_and_that_nobody_decided() -> None:
+def test_why_reports_the_node_and_outcome_without_any_logged_decision() -> None:
     failed = record(state="FAILED", error_code="crash", error="lost", tries=3)
     (row,) = say(Replica(), failed).changes.history
     result = volatile_execution_views.explain(row.view, index=7)

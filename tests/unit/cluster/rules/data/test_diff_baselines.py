@@ -48,7 +48,7 @@ def test_the_set_of_an_execution_that_does_not_complete_is_forgotten(state: str)
     assert before(replica.compare("e2", replica.start("e2"), "f", "two")) == ""
 
 
-def test_who_asks_again_is_compared_with_the_same_set_which_is_still_there() -> None:
+def test_a_repeated_comparison_uses_the_same_retained_baseline() -> None:
     replica = Replica()
     for name in ("e1", "e2"):
         token = replica.start(name)

@@ -37,7 +37,7 @@ def filled(*items: str, **options: int) -> tuple[Replica, int]:
     return replica, replica.start("e1")
 
 
-def test_what_is_said_again_is_put_once() -> None:
+def test_a_repeated_put_adds_one_item() -> None:
     replica = Replica()
     token = replica.start("e1")
     first = replica.put("e1", token, "f1", "1")
@@ -99,7 +99,7 @@ def test_a_cancelled_execution_gives_its_items_back_without_a_delay() -> None:
     assert taken(replica.take("e2", replica.start("e2"), "g")) == "[1]"
 
 
-def test_what_fails_too_often_is_set_aside() -> None:
+def test_an_item_that_fails_too_often_moves_to_the_failed_queue() -> None:
     replica, token = filled("1")
     replica.take("e1", token, "g")
     replica.end("e1", token, "FAILED")
@@ -117,7 +117,7 @@ def test_what_fails_too_often_is_set_aside() -> None:
     assert values(replica, FAILED) == ["1"]
 
 
-def test_one_of_a_key_waits_until_the_one_before_is_dealt_with() -> None:
+def test_an_item_waits_until_the_previous_item_of_its_key_is_done() -> None:
     replica, first = filled("1:a", "2:a", "3:b", "4")
     assert taken(replica.take("e1", first, "g", 9)) == "[1,3,4]"
     second = replica.start("e2")
@@ -164,7 +164,7 @@ def test_bounds_are_kept_and_a_full_queue_is_told_from_an_item_that_is_too_large
 
 
 @pytest.mark.parametrize("wrong", [{"queue": ""}, {"queue": "a/b"}, {"value": ""}])
-def test_what_makes_no_sense_is_refused(wrong: dict[str, str]) -> None:
+def test_an_invalid_queue_name_or_value_is_refused(wrong: dict[str, str]) -> None:
     replica = Replica()
     token = replica.start("e1")
     assert reason(replica.put("e1", token, "f1", **{"value": "1", **wrong})) == "invalid"
@@ -176,7 +176,7 @@ def test_what_makes_no_sense_is_refused(wrong: dict[str, str]) -> None:
     ("bounds", "queue"),
     [({"queues_bytes_max": 502}, "sorted"), ({"queue_items_max": 2}, "parcels")],
 )
-def test_who_took_an_item_may_hand_it_on_though_queues_are_full(
+def test_an_execution_that_took_an_item_may_put_one_into_a_full_queue(
     bounds: dict[str, int], queue: str
 ) -> None:
     replica = Replica(**bounds)

@@ -43,7 +43,7 @@ def test_documents_of_this_process_alone_are_let_go_in_slices() -> None:
     assert violations(replica.state) == []
 
 
-def test_what_left_dead_letters_is_kept_by_the_times_of_the_cluster() -> None:
+def test_an_execution_with_dead_letters_follows_the_retention_of_the_cluster() -> None:
     replica = a_replica()
     end(replica, "e1", letters=1)
     replica.at_ms = NOW_MS + 10
@@ -60,7 +60,7 @@ def test_the_horizon_never_goes_back_nor_ahead_and_outlives_the_next_version() -
     assert purge(replica, NOW_MS, process="nobody") == Applied(0, {"left": False})
 
 
-def test_a_late_word_about_what_was_purged_writes_no_line() -> None:
+def test_a_stale_write_for_a_purged_execution_adds_no_timeline_row() -> None:
     replica = a_replica()
     token = replica.start("e1", process="brief")
     replica.end("e1", token)
@@ -70,7 +70,7 @@ def test_a_late_word_about_what_was_purged_writes_no_line() -> None:
     assert replica.checkpoint("e1", token - 1, 1).changes.timeline == []
 
 
-def test_what_a_later_try_takes_back_is_told_though_the_first_is_purged() -> None:
+def test_compensation_by_a_retry_is_recorded_although_the_original_is_purged() -> None:
     replica = a_replica()
     replica.end("e1", replica.start("e1", process="brief"), "FAILED")
     replica.at_ms = NOW_MS + 10

@@ -93,7 +93,7 @@ def test_a_document_that_something_else_refers_to_stays() -> None:
     assert violations(replica.state) == []
 
 
-def test_what_is_in_doubt_or_quarantined_is_never_purged() -> None:
+def test_executions_in_doubt_or_quarantined_are_never_purged() -> None:
     replica = Replica()
     token = replica.start("e1", input=stored("doubtful"))
     replica.intend("e1", token, "k")
@@ -141,7 +141,7 @@ def test_an_old_leader_purges_nothing() -> None:
     assert len(_documents(replica)) == 2
 
 
-def test_a_person_may_purge_and_nobody_may_not() -> None:
+def test_a_purge_without_an_epoch_needs_an_actor() -> None:
     replica = Replica()
     _ended(replica, "e1")
     replica.at_ms = NOW_MS + 10
@@ -159,7 +159,7 @@ def test_an_unknown_class_is_refused_and_changes_nothing() -> None:
     assert reason(_purge(replica, slice_max=0)) == "invalid"  # type: ignore[arg-type]
 
 
-def test_what_is_retained_is_the_same_after_a_restore() -> None:
+def test_retention_state_survives_a_snapshot() -> None:
     replica = Replica()
     _ended(replica, "e1")
     _ended(replica, "e2", "FAILED", at_ms=NOW_MS + 5)

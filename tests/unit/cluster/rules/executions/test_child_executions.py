@@ -48,7 +48,7 @@ def held(replica: Replica, name: str, node: str = "n2") -> int:
     return outcome.value
 
 
-def test_one_effect_begins_one_part_whoever_says_it_again() -> None:
+def test_an_effect_starts_one_part_across_repeats_and_owners() -> None:
     replica = Replica()
     token = replica.start("e1")
     assert value(begin(replica, "e1", token, "k")) == "e1~1"
@@ -95,7 +95,7 @@ def test_the_end_of_a_part_is_told_with_its_node() -> None:
     assert result[0].facts == {"execution": "e1~1", "state": "COMPLETED", "node": "n2"}
 
 
-def test_it_goes_on_when_half_of_the_parts_have_ended() -> None:
+def test_a_parent_resumes_when_half_of_its_parts_have_ended() -> None:
     replica = Replica()
     waiting(replica, parts=5)
     states = []
@@ -106,7 +106,7 @@ def test_it_goes_on_when_half_of_the_parts_have_ended() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_what_ends_an_execution_ends_its_parts() -> None:
+def test_cancelling_a_parent_cancels_its_parts() -> None:
     replica = Replica()
     waiting(replica)
     token = held(replica, "e1~1")
@@ -119,7 +119,7 @@ def test_what_ends_an_execution_ends_its_parts() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_its_key_waits_for_the_last_word_of_a_part_that_was_cancelled_with_it() -> None:
+def test_the_key_of_a_cancelled_parent_is_held_until_its_running_part_stops() -> None:
     replica = Replica()
     replica.deploy("keyed", keyed=True)
     fields: dict[str, Any] = {"process": "keyed", "concurrency_key": "a"}
@@ -174,7 +174,7 @@ def test_a_lost_node_may_have_had_a_part_that_ends_with_its_execution() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_an_execution_with_parts_is_never_begun_anew() -> None:
+def test_an_execution_with_parts_resumes_instead_of_restarting() -> None:
     replica = Replica()
     replica.deploy("again", failover="restart")
     token = replica.start("e1", process="again")
@@ -188,7 +188,7 @@ def test_an_execution_with_parts_is_never_begun_anew() -> None:
     assert position.digests == ("p",)
 
 
-def test_its_timeout_waits_for_that_of_its_parts() -> None:
+def test_a_parent_times_out_only_after_its_parts() -> None:
     replica = Replica()
     replica.deploy("short", timeout_ms=1_000)
     waiting(replica, parts=1, process="short")
@@ -205,7 +205,7 @@ def test_its_timeout_waits_for_that_of_its_parts() -> None:
     assert isinstance(over("e1"), Applied)
 
 
-def test_it_does_not_end_while_a_part_that_its_holder_does_not_know_goes_on() -> None:
+def test_a_parent_does_not_end_while_a_part_unknown_to_its_owner_runs() -> None:
     replica = Replica()
     token = replica.start("e1")
     begin(replica, "e1", token, "k")
@@ -219,7 +219,7 @@ def test_it_does_not_end_while_a_part_that_its_holder_does_not_know_goes_on() ->
     assert state_checks.violations(replica.state) == []
 
 
-def test_what_failed_in_a_part_is_a_dead_letter_of_its_execution() -> None:
+def test_a_dead_letter_of_a_part_belongs_to_its_parent() -> None:
     replica = Replica()
     replica.deploy("careful", keyed=True, on_dead_letter="hold_key")
     waiting(replica, parts=1, process="careful", concurrency_key="a")
@@ -230,7 +230,7 @@ def test_what_failed_in_a_part_is_a_dead_letter_of_its_execution() -> None:
     assert [hold.execution for hold in replica.state.key_holds.values()] == ["e1"]
 
 
-def test_parts_that_left_too_many_dead_letters_hold_up_no_word_of_their_execution() -> None:
+def test_parts_over_the_dead_letter_limit_block_no_command_of_their_parent() -> None:
     replica = Replica(dead_letters_per_execution_max=3)
     waiting(replica)
     letter = wire.DeadLetter(document="0", step="each/tell", payload=wire.Payload(inline=b"[]"))
@@ -253,7 +253,7 @@ def test_no_part_begins_for_what_was_cancelled_and_is_to_be_undone() -> None:
     assert value(begin(replica, "e1", held(replica, "e1"), "k", sequence=1)) == "e1~1"
 
 
-def test_who_gives_an_effect_up_ends_no_part() -> None:
+def test_failing_an_effect_in_doubt_ends_no_part() -> None:
     replica = Replica()
     token = replica.start("e1")
     begin(replica, "e1", token, "k")
@@ -297,7 +297,7 @@ def test_time_does_not_count_while_a_part_waits_for_people() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_who_waits_for_parts_always_gets_one() -> None:
+def test_a_parent_always_gets_its_first_part_despite_the_pending_limit() -> None:
     replica = Replica(pending_per_process_max=2)
     first, second = replica.start("e1"), replica.start("e2")
     assert value(begin(replica, "e1", first, "k")) == "e1~1"

@@ -28,7 +28,7 @@ def assumed(replica: Replica, name: str, **fields: Any) -> str:
     return progress.assume if progress is not None else ""
 
 
-def test_what_comes_again_from_before_the_restore_has_its_effects_asked_about() -> None:
+def test_input_from_before_a_restore_has_its_effects_verified() -> None:
     replica = a_restored()
     release(replica, "verify", verify_for_ms=0)
     replica.at_ms = LATER_MS + HOUR_MS
@@ -65,7 +65,7 @@ def test_without_a_restore_nothing_old_is_asked_about() -> None:
     assert assumed(Replica(), "message", came_at_ms=1) == ""
 
 
-def test_what_a_released_execution_starts_may_have_run_before_too() -> None:
+def test_an_execution_started_by_a_released_one_verifies_its_effects() -> None:
     replica = a_restored()
     release(replica, "verify", verify_for_ms=0)
     outcome = replica.assign("runs", "n9")
@@ -113,7 +113,7 @@ def test_an_item_stays_as_old_as_the_restore_whatever_queue_it_goes_to() -> None
     check(replica)
 
 
-def test_who_waits_for_what_took_an_old_item_asks_about_its_own_effects_too() -> None:
+def test_a_caller_verifies_its_effects_when_its_child_took_an_old_item() -> None:
     replica = Replica()
     replica.put("first", replica.start("first"), "first/put/0", '"a"')
     begin(replica)

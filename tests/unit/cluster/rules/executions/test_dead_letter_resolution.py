@@ -91,7 +91,7 @@ def test_discarding_says_who_when_and_why_and_happens_once() -> None:
     assert violations(replica.state) == []
 
 
-def test_a_held_key_is_free_with_the_last_open_letter() -> None:
+def test_a_held_key_is_freed_when_its_last_dead_letter_is_settled() -> None:
     replica = ledger()
     first, second = left(replica, "e1", 2)
     replica.submit("e2", process="ledger", concurrency_key=KEY)
@@ -104,7 +104,7 @@ def test_a_held_key_is_free_with_the_last_open_letter() -> None:
     assert violations(replica.state) == []
 
 
-def test_a_letter_of_an_earlier_hold_does_not_free_a_later_one() -> None:
+def test_a_dead_letter_of_an_earlier_hold_does_not_free_a_later_one() -> None:
     replica = ledger()
     (old,) = left(replica, "e1")
     settled = wire.SettleKey(environment=ENVIRONMENT, process="ledger", concurrency_key=KEY)
@@ -115,7 +115,7 @@ def test_a_letter_of_an_earlier_hold_does_not_free_a_later_one() -> None:
     assert (hold.execution, hold.dead_letters) == ("e2", 1)
 
 
-def test_a_hold_of_earlier_rules_is_let_go_by_its_letters_too() -> None:
+def test_a_hold_from_earlier_rules_is_also_freed_by_its_dead_letters() -> None:
     replica = ledger(rules=2)
     first, second = left(replica, "e1", 2)
     (hold,) = replica.state.key_holds.values()
@@ -125,7 +125,7 @@ def test_a_hold_of_earlier_rules_is_let_go_by_its_letters_too() -> None:
     assert not replica.state.key_holds
 
 
-def test_what_is_accepted_instead_of_a_letter_goes_before_what_waited_for_it() -> None:
+def test_a_redrive_runs_before_executions_that_waited_for_the_key() -> None:
     replica = ledger()
     (letter,) = left(replica, "e1")
     replica.submit("e2", process="ledger", concurrency_key=KEY)
@@ -143,7 +143,7 @@ def test_what_is_accepted_instead_of_a_letter_goes_before_what_waited_for_it() -
     assert is_ready(replica, "e2")
 
 
-def test_it_runs_while_other_letters_hold_the_key_and_holds_it_again_when_it_fails() -> None:
+def test_a_redrive_runs_under_a_held_key_and_holds_it_again_when_it_fails() -> None:
     replica = ledger()
     first, second = left(replica, "e1", 2)
     replica.submit("e2", process="ledger", concurrency_key=KEY)
@@ -164,7 +164,7 @@ def test_it_runs_while_other_letters_hold_the_key_and_holds_it_again_when_it_fai
     assert violations(replica.state) == []
 
 
-def test_a_letter_is_re_driven_once_however_often_it_is_asked_for() -> None:
+def test_a_dead_letter_is_redriven_once_however_often_it_is_requested() -> None:
     replica = ledger()
     (letter,) = left(replica, "e1")
     redrive(replica, "e2", letter, "e1")
@@ -183,7 +183,7 @@ def test_a_letter_is_re_driven_once_however_often_it_is_asked_for() -> None:
     assert ExecutionId("e3") not in replica.state.executions
 
 
-def test_a_letter_that_is_settled_is_not_settled_otherwise() -> None:
+def test_a_settled_dead_letter_cannot_be_settled_differently() -> None:
     replica = ledger()
     first, second = left(replica, "e1", 2)
     redrive(replica, "e2", first, "e1")
@@ -194,7 +194,7 @@ def test_a_letter_that_is_settled_is_not_settled_otherwise() -> None:
     assert set(replica.state.executions) == {"e2"}
 
 
-def test_a_re_drive_that_is_refused_leaves_the_letter_open() -> None:
+def test_a_refused_redrive_leaves_the_dead_letter_open() -> None:
     replica = ledger(pending_executions_max=2)
     (letter,) = left(replica, "e1")
     replica.submit("e2")
@@ -203,7 +203,7 @@ def test_a_re_drive_that_is_refused_leaves_the_letter_open() -> None:
     assert replica.state.key_holds
 
 
-def test_letters_of_an_execution_that_has_not_ended_wait() -> None:
+def test_a_dead_letter_of_a_running_execution_cannot_be_discarded() -> None:
     replica = ledger()
     token = replica.start("e1", process="ledger")
     result = replica.checkpoint("e1", token, 1, dead_letters=[wire.DeadLetter(document="d")])
@@ -212,7 +212,7 @@ def test_letters_of_an_execution_that_has_not_ended_wait() -> None:
 
 
 @pytest.mark.parametrize("letter", ["", "1", "x.0", "0.1", "1.0/a", "1.0 "])
-def test_what_is_no_letter_is_refused(letter: str) -> None:
+def test_an_invalid_dead_letter_id_is_refused(letter: str) -> None:
     assert reason(discard(ledger(), letter, "e1")) == "invalid"
 
 
@@ -226,7 +226,7 @@ def test_an_old_document_never_ends_newer_work() -> None:
     assert not is_ready(replica, "e3")
 
 
-def test_a_settled_letter_is_kept_for_its_time_and_then_purged_with_its_documents() -> None:
+def test_a_settled_dead_letter_is_purged_with_its_documents_after_its_retention() -> None:
     replica = ledger()
     (letter,) = left(replica, "e1", payload=stored("the letter"))
     redrive(replica, "e3", letter, "e1", edited=True, input=stored("the edit"))
@@ -246,7 +246,7 @@ def test_a_settled_letter_is_kept_for_its_time_and_then_purged_with_its_document
     assert violations(replica.state) == []
 
 
-def test_a_late_copy_of_a_command_does_not_settle_a_purged_letter_again() -> None:
+def test_a_delayed_command_does_not_settle_a_purged_dead_letter_again() -> None:
     replica = ledger()
     (letter,) = left(replica, "e1")
     seen = replica.state.index
@@ -256,7 +256,7 @@ def test_a_late_copy_of_a_command_does_not_settle_a_purged_letter_again() -> Non
     assert reason(discard(replica, letter, "e1", seen_index=seen)) == "stale_read"
 
 
-def test_the_oldest_settled_letters_go_first_when_they_are_too_many(
+def test_the_oldest_settled_dead_letters_are_dropped_first_at_the_limit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(dead_letter_resolution, "RESOLVED_MAX", 2)
@@ -267,13 +267,13 @@ def test_the_oldest_settled_letters_go_first_when_they_are_too_many(
     assert list(replica.state.resolved_letters) == found[1:]
 
 
-def test_open_letters_without_stored_documents_take_no_memory() -> None:
+def test_open_dead_letters_without_stored_documents_take_no_memory() -> None:
     replica = ledger()
     left(replica, "e1", 3, payload=wire.Payload(inline=b"[]"))
     assert replica.state.letters == {}
 
 
-def test_under_earlier_rules_letters_leave_the_state_as_it_was() -> None:
+def test_under_earlier_rules_dead_letters_are_not_kept_in_the_state() -> None:
     replica = ledger(rules=2)
     left(replica, "e1", payload=stored("the letter"))
     assert replica.state.letters == {}

@@ -43,7 +43,7 @@ def test_later_answer_leaves_only_a_line() -> None:
     assert "answer_ignored" in [row.kind for row in result.changes.timeline]
 
 
-def test_answer_of_an_old_owner_is_refused_with_its_word() -> None:
+def test_answer_of_a_stale_owner_is_refused_with_its_checkpoint() -> None:
     replica = Replica()
     token = replica.start("e1")
     refused = replica.result(record_checkpoint=a_checkpoint(token - 1, 1, an_answer()))
@@ -58,7 +58,7 @@ def test_answer_that_no_gateway_could_send_is_refused() -> None:
         assert reason(result) == "invalid"
 
 
-def test_that_there_was_an_answer_survives_a_snapshot() -> None:
+def test_the_answered_flag_survives_a_snapshot() -> None:
     replica = Replica()
     token = replica.start("e1")
     replica.say(record_checkpoint=a_checkpoint(token, 1, an_answer()))

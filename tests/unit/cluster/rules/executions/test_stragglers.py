@@ -33,7 +33,7 @@ def release(replica: Replica, token: int) -> str:
     return reason(replica.say(release_key=result))
 
 
-def test_what_was_cancelled_keeps_its_key_until_its_holder_has_stopped() -> None:
+def test_a_cancelled_execution_keeps_its_key_until_its_owner_has_stopped() -> None:
     replica, token = two_of_a_key()
     cancel(replica)
     assert not is_ready(replica)
@@ -46,7 +46,7 @@ def test_what_was_cancelled_keeps_its_key_until_its_holder_has_stopped() -> None
 
 
 @pytest.mark.parametrize("state", ["COMPLETED", "FAILED", "WAITING", "IN_DOUBT"])
-def test_any_last_word_frees_the_key_and_is_late_all_the_same(state: str) -> None:
+def test_any_final_acknowledgement_frees_the_key_although_it_is_stale(state: str) -> None:
     replica, token = two_of_a_key()
     cancel(replica)
     (outcome,) = replica.end("e1", token, state).outcomes
@@ -110,7 +110,7 @@ def test_a_lost_node_frees_its_keys_in_one_order_also_on_a_copy_that_was_restart
     assert again.state_hash() == machine.state_hash()
 
 
-def test_that_order_does_not_hang_on_what_is_remembered_of_the_ends() -> None:
+def test_the_order_of_freed_keys_survives_a_snapshot_after_ended_executions_expire() -> None:
     replica = Replica()
     replica.deploy("long", keyed=True)
     replica.deploy("short", keyed=True, dedup_window_ms=1_000)
@@ -169,7 +169,7 @@ def test_a_holder_that_let_everything_end_leaves_the_key_at_once() -> None:
     assert is_ready(replica)
 
 
-def test_nobody_waits_for_an_idempotent_effect_of_a_dead_holder() -> None:
+def test_an_idempotent_effect_of_a_dead_owner_does_not_hold_the_key() -> None:
     replica, token = two_of_a_key()
     replica.intend("e1", token, "a", effect="idempotent")
     cancel(replica)
@@ -177,7 +177,7 @@ def test_nobody_waits_for_an_idempotent_effect_of_a_dead_holder() -> None:
     assert is_ready(replica)
 
 
-def test_what_waits_for_a_doubt_and_is_cancelled_keeps_its_key_as_long() -> None:
+def test_a_cancelled_execution_in_doubt_keeps_its_key_until_the_request_is_over() -> None:
     replica, token = two_of_a_key()
     replica.intend("e1", token, "a", timeout_ms=5_000)
     replica.say(report_node_death=wire.ReportNodeDeath(node="n1", life="1"))
@@ -202,7 +202,7 @@ def parked_with_a_doubt() -> tuple[Replica, int]:
 
 
 @pytest.mark.parametrize("is_given_up", [False, True])
-def test_what_is_parked_lets_others_pass_when_its_effect_in_doubt_is_over(
+def test_a_parked_execution_frees_its_key_when_its_request_in_doubt_is_over(
     is_given_up: bool,
 ) -> None:
     replica, token = parked_with_a_doubt()
@@ -215,7 +215,7 @@ def test_what_is_parked_lets_others_pass_when_its_effect_in_doubt_is_over(
     assert is_ready(replica)
 
 
-def test_what_is_parked_no_more_does_not_stand_in_its_own_way() -> None:
+def test_a_released_execution_is_not_blocked_by_its_own_straggler() -> None:
     replica, _ = parked_with_a_doubt()
     replica.at_ms = replica.state.stragglers[ExecutionId("e1")].until_ms
     released = replica.say(release_parked=wire.ReleaseParked(execution="e1"))
@@ -223,7 +223,7 @@ def test_what_is_parked_no_more_does_not_stand_in_its_own_way() -> None:
     assert [is_ready(replica, name) for name in ("e2", "e1")] == [True, False]
 
 
-def test_what_a_person_gives_up_keeps_its_key_while_its_request_may_still_arrive() -> None:
+def test_an_execution_failed_by_an_operator_keeps_its_key_while_its_request_may_arrive() -> None:
     replica = Replica()
     replica.deploy("ends", failover="fail", keyed=True)
     token = replica.start("e1", process="ends", concurrency_key="k")
@@ -240,7 +240,7 @@ def test_what_a_person_gives_up_keeps_its_key_while_its_request_may_still_arrive
 
 
 @pytest.mark.parametrize("on_park", ["pass", "block"])
-def test_what_its_holder_left_in_doubt_keeps_its_key_while_the_request_may_arrive(
+def test_an_execution_left_in_doubt_keeps_its_key_while_its_request_may_arrive(
     on_park: str,
 ) -> None:
     replica = Replica()
@@ -308,7 +308,7 @@ def test_a_node_with_a_straggler_is_not_forgotten() -> None:
     assert reason(replica.say(**forget)) == ""
 
 
-def test_stragglers_count_at_the_door_and_survive_a_restart() -> None:
+def test_stragglers_count_toward_the_pending_limit_and_survive_a_snapshot() -> None:
     replica, token = two_of_a_key(pending_executions_max=2)
     cancel(replica)
     assert reason(replica.submit("e3")) == "overloaded"

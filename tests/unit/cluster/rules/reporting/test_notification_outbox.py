@@ -34,7 +34,7 @@ def kept(replica: Replica) -> dict[str, PendingNotification]:
     return replica.state.controls.notices
 
 
-def test_the_same_is_kept_once_and_what_was_told_of_it_stays_when_it_is_over() -> None:
+def test_a_notification_is_stored_once_and_keeps_its_deliveries_when_resolved() -> None:
     replica = Replica()
     assert tell(replica, a_notice()) == Applied(1)
     assert tell(replica, a_notice()) == Applied(0)
@@ -47,7 +47,7 @@ def test_the_same_is_kept_once_and_what_was_told_of_it_stays_when_it_is_over() -
     assert kept(replica) == {}
 
 
-def test_what_happens_again_just_before_it_is_dropped_is_told_again() -> None:
+def test_a_breach_that_recurs_just_before_its_removal_is_notified_again() -> None:
     replica = Replica()
     replica.deploy("nightly", deadline=wire.Deadline(within_ms=MINUTE_MS, notify="ops"))
     tokens = {name: replica.start(name, process="nightly") for name in ("e1", "e2")}
@@ -134,7 +134,7 @@ def test_a_broken_deadline_tells_its_route_with_how_often() -> None:
     assert "e2" in one.notice.text
 
 
-def test_a_notice_of_that_name_without_a_count_stops_nobody() -> None:
+def test_a_deadline_notification_without_a_count_restarts_at_one() -> None:
     replica = Replica()
     name = "deadline:test/nightly/late"
     replica.deploy("nightly", deadline=wire.Deadline(within_ms=MINUTE_MS, notify="ops"))

@@ -126,7 +126,7 @@ def test_an_opened_breaker_is_told_to_people() -> None:
     assert [alarm.name for alarm in result.changes.alarms] == ["breaker_opened"]
 
 
-def test_who_waits_holds_no_slot_and_goes_on_only_after_the_time() -> None:
+def test_a_waiter_holds_no_slot_and_resumes_only_after_the_open_period() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1")
@@ -139,7 +139,7 @@ def test_who_waits_holds_no_slot_and_goes_on_only_after_the_time() -> None:
     assert go_on(replica) == ["e1"]
 
 
-def test_they_go_on_in_the_order_of_acceptance_one_then_two_then_four() -> None:
+def test_waiters_resume_in_order_of_acceptance_in_doubling_batches() -> None:
     replica = a_replica()
     names = [f"e{number}" for number in range(1, 9)]
     for name in names:
@@ -178,7 +178,7 @@ def test_a_late_failure_of_one_without_a_pass_does_not_open_it_again() -> None:
     assert phase(replica) == "half_open"
 
 
-def test_one_that_ends_with_its_pass_makes_room_and_proves_nothing() -> None:
+def test_a_cancelled_trial_passes_its_turn_on_and_leaves_the_breaker_half_open() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1", "e2")
@@ -201,7 +201,7 @@ def test_a_lost_holder_keeps_its_pass() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_a_pass_that_nothing_is_heard_of_does_not_hold_the_others_up() -> None:
+def test_an_unreported_trial_pass_expires_and_the_next_waiter_resumes() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1", "e2")
@@ -237,7 +237,7 @@ def test_however_many_of_a_paused_process_wait_others_go_on() -> None:
     assert [release.execution for release in found] == ["o1"]
 
 
-def test_the_breaker_is_gone_with_its_policy_and_nobody_is_forgotten() -> None:
+def test_removing_the_breaker_policy_resumes_all_waiters() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1", "e2")
@@ -254,13 +254,13 @@ def test_the_breaker_is_gone_with_its_policy_and_nobody_is_forgotten() -> None:
     assert go_on(replica) == ["e1", "e2"]
 
 
-def test_a_gate_that_nobody_knows_holds_nobody_for_ever() -> None:
+def test_a_wait_for_an_unknown_connection_is_due_at_once() -> None:
     replica = a_replica()
     hold(replica, "e1", gate="unknown")
     assert list(replica.state.waits.due(replica.at_ms)) == ["e1"]
 
 
-def test_a_wait_with_a_time_before_a_gate_ends_by_either() -> None:
+def test_a_timed_wait_at_an_open_breaker_ends_at_its_time() -> None:
     replica = a_replica()
     told(replica, 3)
     token = replica.start("e1", version="v2")
@@ -326,7 +326,7 @@ def test_no_more_are_let_through_than_there_are_permits() -> None:
     assert go_on(replica) == ["e5"]
 
 
-def test_why_tells_when_one_before_a_gate_may_go_on() -> None:
+def test_why_reports_when_a_rate_limited_execution_may_resume() -> None:
     replica = a_replica(LIMITED)
     hold(replica, "e1", "e2", "e3")
     given(permits(replica, 4))
@@ -336,7 +336,7 @@ def test_why_tells_when_one_before_a_gate_may_go_on() -> None:
     assert instants.shown(cause.facts["expected_at_ms"]) in cause.text
 
 
-def test_why_tells_until_when_a_breaker_is_open() -> None:
+def test_why_reports_until_when_a_breaker_is_open() -> None:
     replica = a_replica()
     replica.start("e1", version="v2")
     told(replica, 3)
@@ -345,7 +345,7 @@ def test_why_tells_until_when_a_breaker_is_open() -> None:
     assert instants.shown(crm(replica).open_until_ms) in opened.text
 
 
-def test_everything_about_a_gate_is_in_the_snapshot() -> None:
+def test_breaker_and_rate_limiter_state_survive_a_snapshot() -> None:
     replica = a_replica(
         wire.GatePolicy(
             connection="crm",
@@ -368,7 +368,7 @@ def test_everything_about_a_gate_is_in_the_snapshot() -> None:
     assert twin.state.connections == machine.state.connections
 
 
-def test_who_was_let_through_while_somebody_asked_is_explained() -> None:
+def test_why_gives_no_queue_position_for_an_execution_that_just_resumed() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1")
