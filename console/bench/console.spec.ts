@@ -1,4 +1,4 @@
-/** The browser's part of benchmark W12. `tests/bench/browser.py` runs it and reads the samples. */
+/** The browser's part of the `console` benchmark. `tests/bench/browser.py` runs it and reads the samples. */
 
 import { appendFileSync } from "node:fs";
 import { expect, test } from "../e2e/fixtures";
