@@ -83,7 +83,8 @@ class PayloadGuard:
 
     async def check_download(self, actor: Actor, call: ApiCall) -> None:
         """Raise `Denied` for rejected rows, or a queue with a computed name, without payloads."""
-        if call.operation is LIST_QUEUE_ITEMS and await self.names_undeclared_queue(call):
+        is_guess = call.operation is LIST_QUEUE_ITEMS and not redaction.is_aliasing()
+        if is_guess and await self.names_undeclared_queue(call):
             policy.require(actor, READ_PAYLOADS, Resource(call.name.partition("/")[0]))
         if call.operation == LIST_REJECTED_ROWS and not await self._may_read_target(actor, call):
             raise policy.denial(actor, READ_PAYLOADS, "to download rejected rows")
@@ -124,7 +125,7 @@ class PayloadGuard:
             return {**view, "groups": [redaction.redact(item, may_read) for item in view["groups"]]}
         if await self._may_read_target(actor, call):
             return view
-        if call.operation is LIST_QUEUES:
+        if call.operation is LIST_QUEUES and not redaction.is_aliasing():
             declared = await self._declared_queues()
             items = [
                 item

@@ -4,7 +4,9 @@ Invariant: a string, list or object is kept only if its field is in the allow li
 a view is therefore hidden until it is listed here.
 """
 
-from collections.abc import Callable, Mapping
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+from contextvars import ContextVar
 from typing import Any, Final
 
 from molecule.access.grants import Resource
@@ -41,6 +43,22 @@ _SAFE_QUESTIONS: Final = frozenset(
     {"no_leader", "accepted", "here", "repeated", "refused", "waiting", "pending", "slow"}
 )
 """The answers of `why` whose text quotes no data, unless it concerns a concurrency key."""
+_IS_ALIASING: Final = ContextVar("is_aliasing", default=False)
+
+
+@contextlib.contextmanager
+def aliasing(*, is_active: bool) -> Iterator[None]:
+    """Keep the keys that the caller replaces with aliases, by which a hub can act on them."""
+    token = _IS_ALIASING.set(is_active)
+    try:
+        yield
+    finally:
+        _IS_ALIASING.reset(token)
+
+
+def is_aliasing() -> bool:
+    """Return whether the current request names and receives keys only by their aliases."""
+    return _IS_ALIASING.get()
 
 
 def redact(view: Mapping[str, Any], may_read: Callable[[Resource], bool]) -> Mapping[str, Any]:
@@ -63,7 +81,7 @@ def _redact_field(field: str, value: Any, may_read: Callable[[Resource], bool]) 
     if field in ("refusals", "sent_to"):  # Counts by error code or by host.
         return value
     if field in ("effect", "effect_key", "effects") and isinstance(value, str):
-        return value if effect_keys.is_generated(value) else REDACTED
+        return value if is_aliasing() or effect_keys.is_generated(value) else REDACTED
     if field in _SAFE_FIELDS or (field == "error" and isinstance(value, Mapping)):
         if isinstance(value, list | tuple):
             return [_redact_field(field, element, may_read) for element in value]

@@ -10,6 +10,7 @@ from molecule.model.hybrid.relay import RelayedOperation, RelayedView
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.base import ActionOperation, Operation
 from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS, LIST_QUEUES
+from molecule.node.access.payloads import redaction
 from molecule.node.access.payloads.payload_guard import reveals_payloads
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.relay import allow_list
@@ -40,9 +41,12 @@ class SiteOperations:
         # With `payload.read`, a text search looks in both business keys and error messages.
         reads_data = "q" not in given or {"business_keys", "error_messages"} <= {*disclosure.shared}
         service = self._context.api.service
-        with self._policy.acting_for(
-            request.caller, request.name, is_change=is_action, reads_data=reads_data
-        ) as credentials:
+        with (
+            redaction.aliasing(is_active="business_keys" not in disclosure.shared),
+            self._policy.acting_for(
+                request.caller, request.name, is_change=is_action, reads_data=reads_data
+            ) as credentials,
+        ):
             if is_action:
                 action = d.ActRequest(
                     credentials=credentials,
