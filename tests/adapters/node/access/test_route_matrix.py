@@ -18,6 +18,7 @@ from molecule.config import Limits
 from molecule.model.errors import Conflict
 from molecule.model.operations.base import SUBMIT, USE_CONNECTION, ReadOperation
 from molecule.model.operations.executions import GET_EXECUTION
+from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.node.operation_handlers import CatchUp, Handler
 from tests.adapters.node.access.callers import Api, user
@@ -66,6 +67,11 @@ async def names(gateway: GatewayFixture) -> dict[str, str]:
     labels = {"environment": ENVIRONMENT}
     node.state.alerts.fired["orders"] = AlertInstance("orders", "a", "page", labels, "", 1)
     gateway.service._health = lambda: {"ready": True, "started": True}
+
+    async def declared_queues() -> DeclaredNames:
+        return DeclaredNames(("orders",))
+
+    gateway.service._queries.locator.declared_queues = declared_queues
     # Submissions read their execution back, so that handler stays.
     for operation in all_operations() - {GET_EXECUTION}:
         is_read = isinstance(operation, ReadOperation)
