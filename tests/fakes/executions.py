@@ -253,6 +253,8 @@ class Execution:
         self.is_lost = True  # reset when the attempt finishes
         while event is not None:
             for instruction in interpreter.handle(event):
+                if isinstance(instruction, Commit | Finish):
+                    self._issued(instruction)
                 if isinstance(instruction, Finish):
                     assert not any(not isinstance(left, StartTimer) for left in waiting)
                     return self._finish(instruction)
@@ -266,6 +268,9 @@ class Execution:
             waiting.remove(chosen)
             event = self._carry_out(chosen)
         raise AssertionError
+
+    def _issued(self, item: Commit | Finish) -> None:
+        """Let a subclass see a report before the interpreter continues."""
 
     def facts(self) -> ExecutionFacts:
         """Return the facts that the interpreter needs in addition to the process."""

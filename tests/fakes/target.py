@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Coroutine
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from molecule.component.config import Config
@@ -184,6 +184,58 @@ class Find(Read):
         return Reply()
 
 
+@operation(
+    "target.rows",
+    Spec(
+        summary="Read the items of an array as a list.",
+        fields={"of": Field.expression("The array.")},
+        effect=None,
+        errors="None.",
+    ),
+)
+class ReadRows(Read):
+    def __init__(self, config: Config) -> None:
+        self._of = config.expression("of")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        return Request("target", self._of.value(document, context.names))
+
+    async def perform(self, client: Target, request: Request, call: CallContext) -> Reply:
+        call.before_send()
+        client.reads += 1
+        return Reply(tuple(request.body))
+
+
+@operation("target.upsert", _SPEC)
+class Upsert(SendOperation):
+    """Writes several documents with one request, and refuses those with a field `refused`."""
+
+    effect = Effect.IDEMPOTENT
+    writes_batches = True
+
+    def prepare_rows(self, rows, context):
+        return rows if self._body is None else None
+
+    async def perform(self, client, request, call):
+        self._check([request.body])
+        return await super().perform(client, request, call)
+
+    async def perform_rows(self, client, rows, call):
+        self._check(rows.values())
+        for key, body in zip(call.row_keys.all(), rows.values(), strict=True):
+            client.take(Request("target", body), replace(call, effect_key=key))
+        return Reply()
+
+    def _check(self, bodies):
+        if any(isinstance(body, dict) and body.get("refused") for body in bodies):
+            raise StepError("the row is refused", error_class=ErrorClass.DATA)
+
+
+@operation("target.insert", _SPEC)
+class Insert(Upsert):
+    effect = Effect.ONCE
+
+
 @trigger("target.never", Spec(summary="Causes nothing.", fields={}))
 class Never:
     def __init__(self, config: Config) -> None:
@@ -196,6 +248,6 @@ class Never:
 def registry() -> Registry:
     """Return a registry with the built-in steps and the fake target's operations."""
     found = discover(("molecule.steps",), extensions=False)
-    for component in (Tell, Put, Ask, Read, Find, Never):
+    for component in (Tell, Put, Ask, Read, Find, ReadRows, Upsert, Insert, Never):
         found.add(component)
     return found

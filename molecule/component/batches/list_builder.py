@@ -1,6 +1,7 @@
 """Collect the values that an operation reads, and turn them into batches once they are many."""
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from typing import Any, Final, Protocol
 
 from molecule.model.document import Batch
@@ -8,10 +9,10 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 
-SHORT_LIST_MAX: Final = 1_000
-"""A step's output of up to this many documents is not held in batches."""
-BATCH_ROWS: Final = 16_384
+SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
+BATCH_ROWS: Final = DEFAULT_BATCH_SIZE.rows
 BATCH_BYTES: Final = 8 * 1024 * 1024
 """The size of a batch's values as JSON, beyond which no more rows are added."""
 _BATCHES_MAX: Final = 16_384
@@ -48,7 +49,9 @@ class ListBuilder:
         *,
         keeps_types: bool = False,
         spill: Callable[[bytes], Spilled] = _InMemory,
+        size: BatchSize = DEFAULT_BATCH_SIZE,
     ) -> None:
+        self.size = size
         self._store = store
         self.spill = spill
         """Keeps temporary data, for a reader that must sort its values first."""
@@ -59,7 +62,7 @@ class ListBuilder:
         self._columns: dict[str, Column] = {}
         """The pending rows, if they were added by column. `_values` is empty then."""
         self._pending = self._pending_bytes = 0
-        self._rows_max = SHORT_LIST_MAX + 1
+        self._rows_max = size.short_list_max + 1
         self._is_closed = False
         self.count = 0
         self.share = 0.0
@@ -86,7 +89,7 @@ class ListBuilder:
 
         They become a batch as they are if they are at least half of one, and are copied otherwise.
         """
-        if count >= BATCH_ROWS // 2 or size_bytes >= BATCH_BYTES // 2:
+        if count >= self.size.rows_min or size_bytes >= BATCH_BYTES // 2:
             self._flush()
             self.count += count
             self._add_batch(Rows(count, columns))
@@ -136,6 +139,11 @@ class ListBuilder:
     def _add_batch(self, rows: Rows) -> None:
         if self._is_closed:
             raise StepError("the step has ended", error_class=ErrorClass.TRANSIENT_DEFINITE)
+        if len(rows) > self.size.rows_max:
+            for start in range(0, len(rows), self.size.rows):
+                part = rows.slice(start, min(start + self.size.rows, len(rows)))
+                self._add_batch(replace(part, ids=None))
+            return
         if len(self._batches) >= _BATCHES_MAX:
             raise StepError(
                 f"the list is longer than the limit of {_BATCHES_MAX} batches, after {self.count} "
@@ -145,5 +153,5 @@ class ListBuilder:
             )
         batch = self._store(rows)
         self._batches.append(batch)
-        self._rows_max = max(1, min(BATCH_ROWS, BATCH_BYTES // max(batch.row_bytes, 1)))
+        self._rows_max = max(1, min(self.size.rows, BATCH_BYTES // max(batch.row_bytes, 1)))
         self._on_progress(self.count, self.share)

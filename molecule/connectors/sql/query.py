@@ -5,7 +5,6 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -95,7 +94,7 @@ class SqlQuery:
         started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
         try:
             if was_lookup:
-                limit = min(client.rows_max, SHORT_LIST_MAX)
+                limit = min(client.rows_max, builder.size.short_list_max)
                 few = await _read_at_most(client, self._statement, values, call, limit)
                 if few is not None:
                     count = len(few)
@@ -103,7 +102,7 @@ class SqlQuery:
             output, count = await read_all(client, self._statement, values, call, builder=builder)
             return Reply(output, f"{count} rows")
         finally:
-            is_short = was_lookup if count is None else count <= SHORT_LIST_MAX
+            is_short = was_lookup if count is None else count <= builder.size.short_list_max
             self._is_lookup = is_short and time.monotonic() - started_s < _LOOKUP_S_MAX
 
     async def _load_changes(

@@ -6,10 +6,8 @@ list step gets all batches in one call.
 
 from enum import Enum, auto
 from itertools import takewhile
-from typing import Final
 
 from molecule.component.batches.contract import LongListStep, RowsStep
-from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import progress
 from molecule.engine.flow import (
@@ -26,8 +24,6 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Foreach, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
-
-_PLAIN_PER_CALL: Final = SHORT_LIST_MAX
 
 
 class _Mode(Enum):
@@ -59,7 +55,7 @@ def proceed(run: Run, frame: Batched) -> None:
         run.complete(sequence, frame.outputs)
         return
     is_whole = mode is _Mode.LIST and frame.failure is None
-    documents = tuple(items) if is_whole else _next_documents(items, frame.next)
+    documents = tuple(items) if is_whole else _next_documents(run, items, frame.next)
     frame.taken = len(documents)
     if frame.failure is not None:
         run.call(frame, ExpandBatches(variable_access.next_call(run, node), node, documents))
@@ -151,13 +147,13 @@ def _has_one_origin(sequence: Sequence) -> bool:
     return len(block.inputs) == 1 or (isinstance(block, Foreach) and block.size == 1)
 
 
-def _next_documents(items: list[Document], start: int) -> tuple[Document, ...]:
+def _next_documents(run: Run, items: list[Document], start: int) -> tuple[Document, ...]:
     """Return the batch at `start`, or else the siblings up to the next batch."""
     first = items[start]
     if is_batch(first):
         return (first,)
     parent = _parent_of(first)
-    following = items[start : start + _PLAIN_PER_CALL]
+    following = items[start : start + run.limits.batch_size.short_list_max]
     return tuple(
         takewhile(lambda item: not is_batch(item) and _parent_of(item) == parent, following)
     )

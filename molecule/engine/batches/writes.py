@@ -61,7 +61,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     """Select the next documents and return their request, or None if one goes alone."""
     items = frame.sequence.documents.items
     limit = max(state.suspects // 2, 1) if state.suspects else state.size
-    limit = state.prefix or limit
+    limit = min(state.prefix or limit, run.limits.batch_size.rows_max)
     if frame.node.effect is Effect.ONCE:
         limit = min(limit, _ONCE_ROWS_MAX)
     first = items[frame.next]

@@ -6,7 +6,6 @@
 from itertools import islice
 from typing import Any
 
-from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode
 from molecule.engine.batches import progress, writes
@@ -52,7 +51,7 @@ def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Re
     pages.count += 1
     frame.request = pages.next_request = next_request
     frame.tries, frame.may_be_done = 0, False
-    is_long = len(pages.items) > SHORT_LIST_MAX or pages.items.has_batches
+    is_long = len(pages.items) > run.limits.batch_size.short_list_max or pages.items.has_batches
     if is_long and _takes_long_lists(run, frame):
         # This asks for a checkpoint every few seconds. Each one lists all batches, and stores the
         # values after the last batch uncompressed.

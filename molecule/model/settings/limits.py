@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from pydantic import AliasChoices, AliasGenerator, ConfigDict, Field, model_validator
 
+from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.model.settings.storage_settings import Settings
 
 FORMER_LIMIT_NAMES: Final = {
@@ -156,6 +157,10 @@ class Limits(Settings):
     """Longest delay between default retries."""
     retry_after_ms_max: int = 3_600_000
     """Longest delay that a target system can request, as with `Retry-After`."""
+    batch_rows: int = Field(default=DEFAULT_BATCH_SIZE.rows, ge=1)
+    """Rows in one batch of a list. Results do not depend on it. A list has at most 16,384 batches,
+    so small values are only for tests.
+    """
     work_per_checkpoint_ms_max: int = 10_000
     """A checkpoint is written once steps have run this long in total, which limits the work that a
     crash repeats.
@@ -467,6 +472,11 @@ class Limits(Settings):
     """Executions whose rows are deleted in one transaction."""
     purge_pages_max: int = 512
     """Free database pages that are returned to the file system at a time."""
+
+    @property
+    def batch_size(self) -> BatchSize:
+        """The row counts that follow from `batch_rows`."""
+        return BatchSize(self.batch_rows)
 
     @model_validator(mode="before")
     @classmethod

@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final, Protocol
 
-from molecule.component.batches.list_builder import SHORT_LIST_MAX
 from molecule.component.contract import CallContext, Reply, RowKeys
 from molecule.engine.operations import retries
 from molecule.engine.protocol import failures
@@ -241,7 +240,7 @@ class RequestSender:
         result, quoted = await opened.inspect_reply(item.step, result)
         quotes = tuple((quoted | reading.quoted if reading else quoted).items())
         batched = None
-        if item.earlier is not None and len(item.earlier) + len(result.values) > SHORT_LIST_MAX:
+        if item.earlier is not None:
             batched = await self._long_lists.in_batches(result, item.earlier)
         return RequestPerformed(
             item.call, self._now_ms(), spent_us, batched or result, quotes, batched is not None

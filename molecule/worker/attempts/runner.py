@@ -155,6 +155,7 @@ class ExecutionRunner:
             services.spill,
             pin_ms=limits.document_pin_ms,
             result_bytes_max=limits.document_bytes_max,
+            size=limits.batch_size,
         )
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
         """Events from background work; None only wakes the consumer."""

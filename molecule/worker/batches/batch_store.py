@@ -18,6 +18,7 @@ from molecule.model.encoding import row_batches as row_codec
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Digest
+from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.node_client.chunk_upload import DocumentStore
@@ -30,10 +31,13 @@ _Result = TypeVar("_Result")
 class BatchStore:
     """The batches of one attempt. All methods but `upload` and `close` block, so use a thread."""
 
-    def __init__(self, documents: DocumentStore, spill: Spill) -> None:
+    def __init__(
+        self, documents: DocumentStore, spill: Spill, size: BatchSize = DEFAULT_BATCH_SIZE
+    ) -> None:
         self._documents = documents
         self.spill = spill
-        self._loop = asyncio.get_running_loop()
+        self.size = size
+        self._bind_loop()
         self._local: weakref.WeakValueDictionary[Digest, SpilledBytes] = (
             weakref.WeakValueDictionary()
         )
@@ -41,6 +45,9 @@ class BatchStore:
         self._is_closed = False
         self._last: tuple[Document, Rows] | None = None
         """The batch that was last loaded in part, because its other parts are needed next."""
+
+    def _bind_loop(self) -> None:
+        self._loop = asyncio.get_running_loop()
 
     def close(self) -> None:
         """Stop the threads that are still working for this attempt."""

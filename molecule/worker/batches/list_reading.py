@@ -51,7 +51,7 @@ class ListReading:
                 loop.call_soon_threadsafe(report, count, share)
 
         self.builder = ListBuilder(
-            keep, on_progress, keeps_types=keeps_types, spill=store.spill.put
+            keep, on_progress, keeps_types=keeps_types, spill=store.spill.put, size=store.size
         )
 
 

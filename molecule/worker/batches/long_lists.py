@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypeVar
+from typing import Any, TypeVar
 
-from molecule.component.batches.list_builder import BATCH_ROWS, SHORT_LIST_MAX, ListBuilder
+from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import Reply
 from molecule.engine.protocol.instructions import (
     BatchWrite,
@@ -23,6 +23,7 @@ from molecule.model.encoding import long_results
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime import document_samples
+from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.worker.batches import step_calls, write_preparation
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.spill import Spill, SpilledBytes
@@ -32,8 +33,6 @@ from molecule.worker.node_client.cluster_operations import ClusterOperations
 
 _Result = TypeVar("_Result")
 _Report = TypeVar("_Report", Commit, Finish)
-_PAGED_ROWS_MIN: Final = BATCH_ROWS // 2
-"""Pages are gathered until they fill a batch of this size."""
 
 
 class LongLists:
@@ -47,7 +46,9 @@ class LongLists:
         *,
         pin_ms: int,
         result_bytes_max: int,
+        size: BatchSize = DEFAULT_BATCH_SIZE,
     ) -> None:
+        self.size = size
         self._cluster = cluster
         self._documents, self._spill, self._pin_ms = documents, spill, pin_ms
         self._result_bytes_max = result_bytes_max
@@ -59,8 +60,11 @@ class LongLists:
     def store(self) -> BatchStore:
         """The attempt's batches."""
         if self._store is None:
-            self._store = BatchStore(self._documents, self._spill)
+            self._store = self._new_store()
         return self._store
+
+    def _new_store(self) -> BatchStore:
+        return BatchStore(self._documents, self._spill, self.size)
 
     def close(self) -> None:
         """Stop the thread at its next batch."""
@@ -96,11 +100,11 @@ class LongLists:
 
     async def in_batches(self, reply: Reply, earlier: tuple[Any, ...]) -> Reply | None:
         """Return the reply with `earlier` and its values in batches, or None if they are few."""
-        enough = SHORT_LIST_MAX if reply.next_request is None else _PAGED_ROWS_MIN
+        enough = self.size.short_list_max if reply.next_request is None else self.size.rows_min
         values = (*earlier, *reply.values)
         if len(values) <= enough or any(isinstance(value, Stored) for value in values):
             return None
-        builder = ListBuilder(self.store.store)
+        builder = ListBuilder(self.store.store, size=self.size)
 
         def build() -> Reply | None:
             try:

@@ -9,7 +9,7 @@ from itertools import groupby
 from typing import Final
 
 from molecule.component.batches.contract import LongList, RowsStep
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS, SHORT_LIST_MAX
+from molecule.component.batches.list_builder import BATCH_BYTES
 from molecule.component.contract import StepContext
 from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.definition.process.model import OnError, OutputMode, StepNode
@@ -88,8 +88,8 @@ def tables(documents: Sequence[Document], store: BatchStore) -> Iterator[Rows]:
             yield from map(store.load, group)
             continue
         plain = list(group)
-        for start in range(0, len(plain), BATCH_ROWS):
-            yield Rows.of_documents(plain[start : start + BATCH_ROWS])
+        for start in range(0, len(plain), store.size.rows):
+            yield Rows.of_documents(plain[start : start + store.size.rows])
 
 
 def context_for(shared: StepContext, properties: dict[str, object]) -> StepContext:
@@ -193,19 +193,21 @@ def _packed(outputs: Iterable[Rows | Document], store: BatchStore) -> tuple[Docu
     packed: list[Document] = []
     pending: list[Document] = []
     for output in outputs:
-        if isinstance(output, Rows) and len(output) > SHORT_LIST_MAX:
+        if isinstance(output, Rows) and len(output) > store.size.short_list_max:
             packed += [*_batches_of(pending, store), *_sized(output, store)]
             pending = []
             continue
         pending += output.documents() if isinstance(output, Rows) else [output]
-        if len(pending) > (_rows_per_batch(packed[-1]) if packed else SHORT_LIST_MAX):
+        if len(pending) > (
+            _rows_per_batch(packed[-1], store) if packed else store.size.short_list_max
+        ):
             packed, pending = [*packed, *_batches_of(pending, store)], []
     return (*packed, *(_batches_of(pending, store) if packed else pending))
 
 
-def _rows_per_batch(last: Document) -> int:
+def _rows_per_batch(last: Document, store: BatchStore) -> int:
     row_bytes = last.value.row_bytes if is_batch(last) else BATCH_BYTES
-    return min(BATCH_ROWS // 2, BATCH_BYTES // max(row_bytes, 1))
+    return min(store.size.rows_min, BATCH_BYTES // max(row_bytes, 1))
 
 
 def _batches_of(documents: Sequence[Document], store: BatchStore) -> Iterator[Document]:
@@ -218,7 +220,7 @@ def _batches_of(documents: Sequence[Document], store: BatchStore) -> Iterator[Do
 
 def _sized(rows: Rows, store: BatchStore) -> Iterator[Document]:
     """Store rows as one batch, or as several if they are too many or too large."""
-    is_large = len(rows) > 2 * BATCH_ROWS or rows.size_bytes > 2 * BATCH_BYTES
+    is_large = len(rows) > store.size.rows_max or rows.size_bytes > 2 * BATCH_BYTES
     if len(rows) == 1 or not is_large:
         yield store.document(rows)
         return

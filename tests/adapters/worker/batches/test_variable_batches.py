@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.worker.batches import step_calls
+from molecule.config import Limits
 from tests.fakes.loads import same_with_and_without_batches
 
 PROCESS = """
@@ -23,9 +23,10 @@ steps:
 
 
 @pytest.mark.parametrize(("on_error", "count"), [("drop", 1_099), ("continue", 1_100), ("fail", 0)])
-async def test_a_long_list_gives_the_same_outcome(tmp_path, monkeypatch, on_error, count):
-    monkeypatch.setattr(step_calls, "BATCH_ROWS", 200)
+async def test_a_long_list_gives_the_same_outcome(tmp_path, on_error, count):
     (tmp_path / "rows.jsonl").write_text("".join(f'{{"n": {n}}}\n' for n in range(1_100)))
     files = {"files": ("file", f"{{root: {tmp_path}}}")}
-    outcome = await same_with_and_without_batches(PROCESS.replace("ON_ERROR", on_error), files)
+    outcome = await same_with_and_without_batches(
+        PROCESS.replace("ON_ERROR", on_error), files, limits=Limits(batch_rows=200)
+    )
     assert len(outcome.documents) == count, outcome.error
