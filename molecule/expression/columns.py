@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from molecule.model.encoding.columns import Column
 from molecule.model.errors import StepError
 
 
@@ -14,6 +15,11 @@ class Columns(Protocol):
     @property
     def names(self) -> tuple[str, ...] | None:
         """The fields of every row, or None unless all rows are objects with the same fields."""
+        ...
+
+    @property
+    def own(self) -> Column | None:
+        """Each row's media type and properties, or None if the rows share them."""
         ...
 
     def column(self, name: str) -> list[Any]:

@@ -19,7 +19,7 @@ from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine
 from molecule.expression.json_text import to_text
-from molecule.expression.names import Names
+from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
 from molecule.expression.state import cache_function, shared_state
 from molecule.model.document import Document, Stored
@@ -81,12 +81,19 @@ class Expression:
         """True if the expression certainly does not read the document. It may read variables."""
         return self.compiled is not None and self.compiled.is_constant
 
+    @property
+    def reads_properties(self) -> bool:
+        """True if the result may depend on a document's properties."""
+        return not PER_DOCUMENT.isdisjoint(self.program.names)
+
     def over(self, rows: Columns, properties: Mapping[str, Any], names: Names) -> Evaluated:
         """Evaluate against each row of a batch, with the same results and errors as `of`.
 
         Unlike `of`, this does not validate the whole row. A row that is not JSON, or is nested too
         deeply, may succeed if the offending part is not in the result.
         """
+        if self.reads_properties and rows.own is not None:
+            return self._over_own(rows.values(), rows.own.values, names)
         if self.compiled is None:
             values, declined = [NOTHING] * len(rows), list(range(len(rows)))
         else:
@@ -99,6 +106,16 @@ class Expression:
                 result.values[index] = self._interpret(row, properties, names)
             except StepError as error:
                 result.values[index], result.errors[index] = NOTHING, error
+        return result
+
+    def _over_own(self, values: list[Any], own: list[Any], shared: Names) -> Evaluated:
+        result = Evaluated([NOTHING] * len(values), {})
+        for index, (value, (_, properties)) in enumerate(zip(values, own, strict=True)):
+            try:
+                names = shared.with_properties(properties)
+                result.values[index] = self.of(value, properties, names)
+            except StepError as error:
+                result.errors[index] = error
         return result
 
     def condition_over(

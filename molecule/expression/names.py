@@ -1,7 +1,7 @@
 """The variables that expressions can read besides the document. They never hold secrets."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from molecule.expression.state.shared_state import SharedState
@@ -19,6 +19,8 @@ BOUND: Final = (
     "variables",
 )
 """The variables available as `$name`. `properties` comes from the document itself."""
+PER_DOCUMENT: Final = frozenset({"trigger", "properties", "error"})
+"""The variables that depend on a document's properties."""
 
 
 class _NotKept:
@@ -73,6 +75,11 @@ class Names:
         """The value of `$variables`."""
         return self.state.variables
 
+    def with_properties(self, properties: Mapping[str, Any]) -> "Names":
+        """Return the variables of one document, given those that its batch shares."""
+        error = self.error or error_in(properties)
+        return replace(self, trigger=properties.get("trigger"), error=error)
+
     def bound(self, wanted: tuple[str, ...], properties: Mapping[str, Any]) -> dict[str, Any]:
         """Return the values of the `wanted` variables that are bound.
 
@@ -91,3 +98,11 @@ class Names:
             if value is not None:
                 bindings[name] = None if value is NULL else value
         return bindings
+
+
+def error_in(properties: Mapping[str, Any]) -> object:
+    """Return the error that `validate` or `on_error: continue` attached to a document."""
+    error = properties.get("error")
+    return (
+        error if isinstance(error, dict) and error.keys() >= {"class", "code", "message"} else None
+    )

@@ -5,7 +5,6 @@ repeated step sees the same values.
 """
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.contract import StepContext
@@ -29,7 +28,7 @@ from molecule.engine.state.frames import (
     enclosing_repeats,
 )
 from molecule.engine.state.run_state import Run
-from molecule.expression.names import NOT_KEPT, NULL, Names
+from molecule.expression.names import NOT_KEPT, NULL, Names, error_in
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -110,7 +109,7 @@ class NameResolver:
             caught = entry.value if entry is not None else None
         if caught is not None:
             return as_variable(caught)
-        return _error_in(document.properties) if document is not None else None
+        return error_in(document.properties) if document is not None else None
 
     def _parent(self, document: Document) -> object:
         above = document.id.rpartition(".")[0]
@@ -153,8 +152,7 @@ def for_batch(run: Run, sequence: Sequence, node: StepNode, first: Document) -> 
 
 def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
     """Return the variables for a document, given those of `for_batch`."""
-    error = shared.error or _error_in(properties)
-    return replace(shared, trigger=properties.get(TRIGGER_PROPERTY), error=error)
+    return shared.with_properties(properties)
 
 
 def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
@@ -235,14 +233,6 @@ def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
                 return failed
         at = block.sequence if block is not None else None
     return None
-
-
-def _error_in(properties: dict[str, Any]) -> object:
-    """Return the error that `validate` or `on_error: continue` attached to a document."""
-    error = properties.get(ERROR_PROPERTY)
-    return (
-        error if isinstance(error, dict) and error.keys() >= {"class", "code", "message"} else None
-    )
 
 
 def _iterations(around: list[Repeat], undone: Compensation | None) -> list[int]:

@@ -11,6 +11,8 @@ from molecule.model.errors import StepError
 
 
 class Batch:
+    own = None
+
     def __init__(self, rows: list[Any]) -> None:
         self._rows = rows
         shapes = {tuple(row) if type(row) is dict else None for row in rows}
