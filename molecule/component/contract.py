@@ -18,6 +18,7 @@ from molecule.component.http_response import Answer
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 
 
@@ -85,6 +86,17 @@ class StepContext:
     each: tuple[Names, ...] = ()
     answers: list[Answer] = field(default_factory=list)
     """HTTP responses added by the `respond` step. The engine sends them with its next command."""
+    rejected: list[tuple[Document, StepError]] | None = None
+    """The documents that a list step has rejected, or None if a bad document fails the step."""
+
+    def reject(self, document: Document, error: StepError) -> None:
+        """Apply `on_error` to one input of a list step, which must then leave that input out.
+
+        Raises `error` if the whole step fails instead.
+        """
+        if self.rejected is None:
+            raise error
+        self.rejected.append((document, error.with_traceback(None)))
 
     def names_of(self, place: int) -> Names:
         """Return the expression variables for the document at index `place` of the list."""

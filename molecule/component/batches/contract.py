@@ -24,6 +24,8 @@ class RowsOutcome:
 
     rows: Rows
     errors: Mapping[int, StepError] = field(default_factory=dict)
+    paths: Mapping[str, Rows] = field(default_factory=dict)
+    """The rows that go down each of the step's paths instead of to the next step."""
 
 
 @runtime_checkable
@@ -33,6 +35,10 @@ class RowsStep(Protocol):
     def process_rows(self, rows: Rows, context: "StepContext") -> RowsOutcome | None:
         """Process rows that share their properties. None has them processed one at a time."""
         ...
+
+
+def _fail_list(_document: Document, error: StepError) -> None:
+    raise error
 
 
 def _needs_cluster(*_arguments: object) -> bytes:
@@ -58,6 +64,8 @@ class LongList:
     """Returns a part that `keep` has stored, in this execution or as part of a baseline."""
     exchange_baseline: Callable[[str, bytes, Sequence[DocumentRef]], bytes] = _needs_cluster
     """Like `CallContext.exchange_baseline`, for content that refers to the given parts."""
+    reject: Callable[[Document, StepError], None] = _fail_list
+    """Like `StepContext.reject`. A document that is rejected repeatedly counts once."""
 
 
 @runtime_checkable
