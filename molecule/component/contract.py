@@ -19,6 +19,9 @@ from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
+from molecule.model.field_types import (
+    FieldTypes,
+)
 from molecule.model.naming.ids import EffectKey
 
 
@@ -187,6 +190,8 @@ class Reply:
     """
     upcoming: tuple[tuple[Any, ...] | None, ...] = field(default=(), kw_only=True)
     """The `values` for the first of `CallContext.upcoming`. None leaves a request to be sent."""
+    types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False)
+    """The SQL types that the fields of `values` and `upcoming` have at their source."""
 
 
 class ReportSent(Protocol):

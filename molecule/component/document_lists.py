@@ -8,12 +8,19 @@ from collections.abc import Iterable
 from typing import Any
 
 from molecule.model.document import Document
+from molecule.model.field_types import (
+    NO_TYPES,
+)
 from molecule.model.naming.ids import DocumentId
 
 
 def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:
-    """Return the values and properties of `documents` as one document value."""
-    return [{"value": document.value, "properties": document.properties} for document in documents]
+    """Return the values, properties and types of `documents` as one document value."""
+    return [
+        {"value": document.value, "properties": document.properties}
+        | ({"types": document.types} if document.types else {})
+        for document in documents
+    ]
 
 
 def packed_id(first_id: str, step_path: str) -> DocumentId:
@@ -24,6 +31,11 @@ def packed_id(first_id: str, step_path: str) -> DocumentId:
 def unpack_documents(packed: Document) -> list[Document]:
     """Return the documents packed in `packed`, each with a new ID."""
     return [
-        Document(DocumentId(f"{packed.id}.{index}"), item["value"], properties=item["properties"])
+        Document(
+            DocumentId(f"{packed.id}.{index}"),
+            item["value"],
+            properties=item["properties"],
+            types=item.get("types", NO_TYPES),
+        )
         for index, item in enumerate(packed.value)
     ]

@@ -5,11 +5,18 @@ document's id is derived from its parent and position, so repeating a step produ
 In a long list, one document with a `Batch` value stands for many.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    nest,
+    shared_type,
+)
 from molecule.model.naming.ids import Digest, DocumentId
+from molecule.model.type_inheritance import inherited_types
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,16 +128,25 @@ class Document:
     value: Any
     media_type: str = "application/json"
     properties: dict[str, Any] = field(default_factory=dict)
+    types: FieldTypes = field(default_factory=lambda: NO_TYPES, compare=False, repr=False)
+    """The types that the value's fields, or those of its items, have at their source."""
 
-    def child(self, position: int, value: Any) -> "Document":
+    def child(self, position: int, value: Any, types: FieldTypes = NO_TYPES) -> "Document":
         """Return a child of this document with `value`, at the zero-based `position`."""
-        return Document(
-            DocumentId(f"{self.id}.{position}"), value, self.media_type, dict(self.properties)
-        )
+        name = DocumentId(f"{self.id}.{position}")
+        return Document(name, value, self.media_type, dict(self.properties), types)
 
-    def with_value(self, value: Any) -> "Document":
-        """Return a copy of this document with a different value."""
-        return Document(self.id, value, self.media_type, self.properties)
+    def with_value(self, value: Any, types: FieldTypes | None = None) -> "Document":
+        """Return a copy with a different value. By default, unchanged fields keep their types."""
+        if types is None:
+            types = inherited_types(self.value, self.types, value)
+        return Document(self.id, value, self.media_type, self.properties, types)
+
+    def with_fields(self, fields: dict[str, Any], types: FieldTypes) -> "Document":
+        """Return a copy in which these fields, with these types, are added or replaced."""
+        kept = {name: declared for name, declared in self.types.items() if name not in fields}
+        added = {name: declared for name, declared in types.items() if declared}
+        return self.with_value({**(self.fields or {}), **fields}, kept | added)
 
     @property
     def fields(self) -> dict[str, Any] | None:
@@ -155,6 +171,11 @@ class Document:
     def told(self) -> "Document":
         """Return `summarized()`. This former name of the method is kept for compatibility."""
         return self.summarized()
+
+
+def nested_type(documents: Sequence[Document]) -> str:
+    """Return the declared type of a field that holds the values of these documents."""
+    return shared_type([nest(one.types) for one in documents], [one.value for one in documents])
 
 
 def is_batch(document: Document) -> bool:

@@ -9,6 +9,10 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 
 SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
@@ -58,9 +62,12 @@ class ListBuilder:
         self._on_progress = on_progress
         self._keeps_types = keeps_types
         self._batches: list[Batch] = []
+        self._parts: list[Rows] = []
         self._values: list[Any] = []
-        self._columns: dict[str, Column] = {}
-        """The pending rows, if they were added by column. `_values` is empty then."""
+        """The pending values that follow `_parts`."""
+        self._value_types: list[FieldTypes] = []
+        self.types = NO_TYPES
+        """The field types of the values that `finish` returned, unless those are batches."""
         self._pending = self._pending_bytes = 0
         self._rows_max = size.short_list_max + 1
         self._is_closed = False
@@ -68,21 +75,16 @@ class ListBuilder:
         self.share = 0.0
         """The part of the input that has been read, which a reader sets if it knows the total."""
 
-    def add(self, value: Any, size_bytes: int = 0) -> None:
+    def add(self, value: Any, size_bytes: int = 0, types: FieldTypes = NO_TYPES) -> None:
         """Add one value. Without `size_bytes`, it is taken to be as large as earlier ones."""
-        if not self._columns:
-            self._values.append(value)
-        elif type(value) is dict and list(value) == list(self._columns):
-            for column, cell in zip(self._columns.values(), value.values(), strict=True):
-                column.values.append(cell)
-        else:
-            self._values, self._columns = [*self._pending_rows().values(), value], {}
+        self._values.append(value)
+        self._value_types.append(types)
         self._added(1, size_bytes)
 
-    def extend(self, values: Iterable[Any]) -> None:
+    def extend(self, values: Iterable[Any], types: FieldTypes = NO_TYPES) -> None:
         """Add several values."""
         for value in values:
-            self.add(value)
+            self.add(value, 0, types)
 
     def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
         """Add `count` objects, given by column.
@@ -94,25 +96,19 @@ class ListBuilder:
             self.count += count
             self._add_batch(Rows(count, columns))
             return
-        if self._values:
-            rows, self._values = Rows.of_values(self._values), []
-            if rows.columns is None:
-                self._values = rows.values()
-            self._columns = {name: Column(rows.column(name)) for name in rows.names or ()}
-        if self._pending and list(columns) != list(self._columns):
-            self._values = [*self._pending_rows().values(), *Rows(count, columns).values()]
-            self._columns = {}
-        else:
-            for name, column in columns.items():
-                pending = self._columns.setdefault(name, Column([], declared=column.declared))
-                pending.values.extend(column.values)
+        self._close_values()
+        self._parts.append(Rows(count, columns))
         self._added(count, size_bytes)
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:
         """Return the values for the reply: as they were added if they are few, or else batches."""
-        is_typed = self._keeps_types and any(one.declared for one in self._columns.values())
+        is_typed = self._keeps_types and any(part.types for part in self._parts)
         if not self._batches and not as_batches and not is_typed:
-            return tuple(self._pending_rows().values() if self._columns else self._values)
+            if not self._parts and not any(self._value_types):
+                return tuple(self._values)
+            rows = self._pending_rows()
+            self.types = rows.types
+            return tuple(rows.values())
         self._flush()
         return tuple(self._batches)
 
@@ -127,13 +123,19 @@ class ListBuilder:
         if self._pending >= self._rows_max or self._pending_bytes >= BATCH_BYTES:
             self._flush()
 
+    def _close_values(self) -> None:
+        if values := self._values:
+            self._parts.append(Rows(len(values)).with_typed_values(values, self._value_types))
+            self._values, self._value_types = [], []
+
     def _pending_rows(self) -> Rows:
-        return Rows(self._pending, self._columns) if self._columns else Rows.of_values(self._values)
+        self._close_values()
+        return replace(Rows.concat(self._parts), ids=None)
 
     def _flush(self) -> None:
         if self._pending:
             rows = self._pending_rows()
-            self._values, self._columns, self._pending, self._pending_bytes = [], {}, 0, 0
+            self._parts, self._pending, self._pending_bytes = [], 0, 0
             self._add_batch(rows)
 
     def _add_batch(self, rows: Rows) -> None:

@@ -21,6 +21,10 @@ from molecule.model.encoding import lossless_json
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.rehearsal.mock_targets import REPEAT_LAST, readable
 
 DOCUMENTS_MAX: Final = 100
@@ -47,7 +51,7 @@ class _FirstValues(ListBuilder):
         super().__init__(self._stop)
         self.values: list[Any] = []
 
-    def add(self, value: Any, size_bytes: int = 0) -> None:  # noqa: ARG002 - the base's signature
+    def add(self, value: Any, size_bytes: int = 0, types: FieldTypes = NO_TYPES) -> None:  # noqa: ARG002 - the base's signature
         if len(self.values) >= DOCUMENTS_MAX:
             self._stop()
         self.values.append(value)

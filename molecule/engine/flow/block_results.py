@@ -13,8 +13,11 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import Sequence, Try
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
+from molecule.model.document import Document, nested_type
 from molecule.model.effect import ErrorClass
+from molecule.model.field_types import (
+    nest,
+)
 from molecule.model.naming.ids import DocumentId
 
 
@@ -56,7 +59,12 @@ def with_result(block: Try, remaining: Iterable[Document]) -> DocumentList:
     passing = [item for item in block.outputs if inputs.isdisjoint(lineage(item.id))]
     listed = list(remaining)
     grouped = _by_input(listed, block.outputs)
-    filled = (_with_field(block.node, item, _result_value(grouped[item.id])) for item in listed)
+    filled = (
+        _with_field(
+            block.node, item, _result_value(grouped[item.id]), nested_type(grouped[item.id])
+        )
+        for item in listed
+    )
     return DocumentList([*passing, *filled])
 
 
@@ -71,7 +79,16 @@ def with_path_results(
     paths = {name: _by_input(listed, outputs[name]) for name in node.paths if name in outputs}
     return [
         _with_field(
-            node, item, {name: _result_value(grouped[item.id]) for name, grouped in paths.items()}
+            node,
+            item,
+            {name: _result_value(grouped[item.id]) for name, grouped in paths.items()},
+            nest(
+                {
+                    name: one
+                    for name, grouped in paths.items()
+                    if (one := nested_type(grouped[item.id]))
+                }
+            ),
         )
         for item in listed
     ]
@@ -93,5 +110,6 @@ def _result_value(outputs: list[Document]) -> Any:
     return values[0] if len(values) == 1 else values or None
 
 
-def _with_field(node: StepNode, document: Document, result: Any) -> Document:
-    return document.with_value({**(document.fields or {}), into_field(node): result})
+def _with_field(node: StepNode, document: Document, result: Any, declared: str) -> Document:
+    name = into_field(node)
+    return document.with_fields({name: result}, {name: declared})

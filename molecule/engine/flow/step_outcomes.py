@@ -16,15 +16,24 @@ from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Effects, Scope, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Batch, Document, Stored
+from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    nest,
+)
 
 OUTPUT_ERROR_CODE = "output"
 """The error code of a step that succeeded but whose result cannot be stored in the document."""
 
 
 def with_values(
-    run: Run, sequence: Sequence, document: Document, values: SequenceOf[Any] | None
+    run: Run,
+    sequence: Sequence,
+    document: Document,
+    values: SequenceOf[Any] | None,
+    types: FieldTypes = NO_TYPES,
 ) -> list[Document] | Failure:
     """Return the documents that continue after an operation replied with `values`.
 
@@ -45,24 +54,24 @@ def with_values(
             return [document]
         case OutputMode.INTO:
             result = values[0] if len(values) == 1 else list(values) or None
-            return _store_into(node, document, result)
+            return _store_into(node, document, result, nest(types))
         case OutputMode.REPLACE:
             if not values and node.when_empty is WhenEmpty.HAND_ON:
                 return [document]
             # otherwise each result would carry the whole list as its parent
             if node.spec.per != "list":
                 run.register_parent(sequence, document)
-            return _children(document, values)
+            return _children(document, values, types)
 
 
-def _children(parent: Document, values: Iterable[Any]) -> list[Document]:
+def _children(parent: Document, values: Iterable[Any], types: FieldTypes) -> list[Document]:
     children, position = [], 0
     for value in values:
         if isinstance(value, Batch):
             children.append(value.changed(parent=parent.id, first=position).held_by(parent))
             position += value.count
         else:
-            children.append(parent.child(position, value))
+            children.append(parent.child(position, value, types))
             position += 1
     return children
 
@@ -79,7 +88,8 @@ def with_documents(
             return [document]
         case OutputMode.INTO:
             values = [item.value for item in emitted]
-            return _store_into(node, document, values[0] if len(values) == 1 else values or None)
+            result = values[0] if len(values) == 1 else values or None
+            return _store_into(node, document, result, nested_type(emitted))
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):
                 return emitted
@@ -157,7 +167,9 @@ def mark_lost(sequence: Sequence, document: Document, *, is_wanted: bool = False
         block = block.sequence.parent
 
 
-def _store_into(node: StepNode, document: Document, result: Any) -> list[Document] | Failure:
+def _store_into(
+    node: StepNode, document: Document, result: Any, declared: str = ""
+) -> list[Document] | Failure:
     name = node.output.into
     if isinstance(result, Stored):
         message = (
@@ -170,4 +182,4 @@ def _store_into(node: StepNode, document: Document, result: Any) -> list[Documen
     if fields is None:
         message = f"output into {name} requires an object, but the document is not one"
         return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
-    return [document.with_value({**fields, name: result})]
+    return [document.with_fields({name: result}, {name: declared})]

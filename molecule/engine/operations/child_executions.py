@@ -10,7 +10,7 @@ had run in the parent. Nothing continues after a `foreach` while one of its chil
 from collections.abc import Iterator
 from collections.abc import Sequence as SequenceOf
 from itertools import islice
-from typing import Any, Final
+from typing import Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.definition.process.model import StepNode
@@ -74,7 +74,7 @@ def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) 
     if run.quoted:
         data = [payload.encode_documents(listed)]
         head[quoted_secrets.FIELD] = stored_quotes.update(run, data)
-    whole = Document(item[0].id, [_to_dict(document) for document in listed])
+    whole = Document(item[0].id, payload.to_entries(listed))
     return Sequence(block.steps, DocumentList([whole]), block, name)
 
 
@@ -217,12 +217,3 @@ def _parents(run: Run, sequence: Sequence, item: DocumentList) -> Iterator[Docum
         if parent is not None and parent.id not in seen:
             seen.add(parent.id)
             yield parent
-
-
-def _to_dict(document: Document) -> dict[str, Any]:
-    return {
-        "id": document.id,
-        "value": document.value,
-        "media_type": document.media_type,
-        "properties": document.properties,
-    }

@@ -57,6 +57,10 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -88,7 +92,7 @@ def proceed(run: Run, frame: Effects) -> None:
                 return
         elif item.values is not None:
             operation_progress.count_result(run, frame)
-            if not _apply_values(run, frame, item.values):
+            if not _apply_values(run, frame, item.values, item.types):
                 return
         else:
             _start_request(run, frame, item.document, item.request)
@@ -250,7 +254,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         return
     if answered := event.reply.upcoming:
         for (item, _), result in zip(operation_progress.upcoming(frame), answered, strict=False):
-            item.values = result
+            item.values, item.types = result, event.reply.types
     if event.has_earlier:
         operation_progress.drop_unbatched_values(frame)
     if frame.batching is not None and run.load is not None:
@@ -290,7 +294,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         operation_progress.finish_document(frame, [])
         proceed(run, frame)
         return
-    _finish_with_values(run, frame, values)
+    _finish_with_values(run, frame, values, event.reply.types)
 
 
 def _on_batch_written(run: Run, frame: Effects, state: Batching, duration_us: int) -> None:
@@ -307,16 +311,20 @@ def _on_batch_written(run: Run, frame: Effects, state: Batching, duration_us: in
     proceed(run, frame)
 
 
-def _finish_with_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> None:
+def _finish_with_values(
+    run: Run, frame: Effects, values: tuple[object, ...] | None, types: FieldTypes = NO_TYPES
+) -> None:
     """Finish the current document with the reply's values; None means the reply is unknown."""
-    if _apply_values(run, frame, values):
+    if _apply_values(run, frame, values, types):
         proceed(run, frame)
 
 
-def _apply_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> bool:
+def _apply_values(
+    run: Run, frame: Effects, values: tuple[object, ...] | None, types: FieldTypes
+) -> bool:
     """Apply `output` to the current document; return False if the whole step fails."""
     document = frame.sequence.documents[frame.next]
-    outputs = step_outcomes.with_values(run, frame.sequence, document, values)
+    outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
     if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
         outputs = [document]  # the compensation succeeded even if its reply is unusable
     if isinstance(outputs, Failure):

@@ -28,6 +28,9 @@ from molecule.engine.state.document_lists import DocumentList, Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.document import Document
+from molecule.model.field_types import (
+    FieldTypes,
+)
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -132,6 +135,7 @@ class Prepared:
     request: Request | Failure | None
     values: tuple[object, ...] | None = None
     """The result, if an earlier reply had it. It is not checkpointed, so a new owner asks again."""
+    types: FieldTypes = field(default_factory=dict)
 
 
 @dataclass(slots=True, eq=False)

@@ -3,13 +3,21 @@
 A step that leaves a column as it is passes on its compressed bytes without touching any value.
 """
 
+import base64
+from collections.abc import Callable, Sequence
 from enum import StrEnum
+from itertools import chain
 from typing import Any, Final
 
 import orjson
 
 from molecule.model.encoding import payload
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+from molecule.model.field_types import (
+    is_binary,
+    shared_type,
+    unnest,
+)
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
 _INTEGER_TYPES: Final = frozenset({int, type(None)})
@@ -28,10 +36,11 @@ class Kind(StrEnum):
 class Column:
     """An immutable list of document values.
 
-    `declared` is the column's SQL type at its source, if that is known.
+    `declared` is the column's SQL type at its source, if that is known; see `field_types`. If the
+    values differ in type, `mixed` has the type of each, and `declared` is one that holds them all.
     """
 
-    __slots__ = ("_compressed", "_json", "_kind", "_size_bytes", "_values", "declared")
+    __slots__ = ("_compressed", "_json", "_kind", "_size_bytes", "_values", "declared", "mixed")
 
     def __init__(self, values: list[Any], kind: Kind | None = None, declared: str = "") -> None:
         self._values: list[Any] | None = values
@@ -40,6 +49,23 @@ class Column:
         self._compressed: bytes | None = None
         self._size_bytes = 0
         self.declared = declared
+        self.mixed: list[str] | None = None
+
+    @classmethod
+    def of_typed(cls, values: list[Any], types: list[str], kind: Kind | None = None) -> "Column":
+        """Return a column, given the declared type of each value."""
+        column = cls(values, kind, shared_type(types, values))
+        if types.count(column.declared) < len(types):
+            column.mixed = types
+        return column
+
+    @classmethod
+    def concat(cls, parts: Sequence["Column"]) -> "Column":
+        """Return the values of one or more columns, in order and with their types."""
+        values = list(chain.from_iterable(part.values for part in parts))
+        if all(part.mixed is None and part.declared == parts[0].declared for part in parts):
+            return cls(values, declared=parts[0].declared)
+        return cls.of_typed(values, list(chain.from_iterable(part.value_types() for part in parts)))
 
     @classmethod
     def from_json(cls, content: bytes, kind: Kind, declared: str = "") -> "Column":
@@ -107,6 +133,43 @@ class Column:
     def with_values(self, values: list[Any]) -> "Column":
         """Return a column with some of this column's values."""
         return Column(values, None if self._kind is Kind.ANY else self._kind, self.declared)
+
+    def select(self, select: Callable[[list[Any]], list[Any]]) -> "Column":
+        """Return the values that a function selects by their position, with their types."""
+        if self.mixed is None:
+            return self.with_values(select(self.values))
+        return Column.of_typed(select(self.values), select(self.mixed))
+
+    @property
+    def has_types(self) -> bool:
+        """Whether any value has a declared type."""
+        return bool(self.declared or self.mixed)
+
+    @property
+    def has_bytes(self) -> bool:
+        """Whether any value is of the class `bytes`."""
+        return self.kind is Kind.ANY and bytes in set(map(type, self.values))
+
+    def value_types(self) -> list[str]:
+        """Return the declared type of each value."""
+        return self.mixed or [self.declared] * len(self.values)
+
+    def field(self, name: str, absent: Any = None) -> "Column":
+        """Return one field of the objects in this column, with its type."""
+        cells = [one.get(name, absent) if type(one) is dict else absent for one in self.values]
+        if self.mixed is None:
+            return Column(cells, declared=unnest(self.declared).get(name, ""))
+        return Column.of_typed(cells, [unnest(each).get(name, "") for each in self.mixed])
+
+    def with_bytes(self) -> "Column":
+        """Return the column with bytes in place of the base64 strings that stand for them."""
+        if not any(map(is_binary, set(self.mixed or (self.declared,)))):
+            return self
+        values = [
+            base64.b64decode(value) if type(value) is str and is_binary(declared) else value
+            for value, declared in zip(self.values, self.value_types(), strict=True)
+        ]
+        return Column(values, declared=self.declared)
 
 
 def _kind_of(values: list[Any]) -> Kind:

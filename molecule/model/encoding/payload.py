@@ -5,6 +5,8 @@ cannot represent are tagged: bytes as `{"$bytes": base64}` and stored content as
 {"name", "parts"}}`, with `batch` in place of `name` for a batch. A mapping whose only key looks
 like a tag is wrapped in `{"$map": …}`.
 
+A document with field types also has `types`, which is `true` if they equal the last ones given.
+
 Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
 the exception: they preserve field order, which can be the column order of a file.
 """
@@ -19,6 +21,9 @@ import orjson
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
+from molecule.model.field_types import (
+    NO_TYPES,
+)
 from molecule.model.naming.ids import Digest, DocumentId
 
 _TAGS = ("$bytes", "$map")
@@ -31,29 +36,40 @@ def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -
     With `in_order`, keys keep their order. Use it when an execution will resume with these
     documents.
     """
-    return _encode(
-        [
-            {
-                "id": document.id,
-                "value": document.value,
-                "media_type": document.media_type,
-                "properties": document.properties,
-            }
-            for document in documents
-        ],
-        0 if in_order else orjson.OPT_SORT_KEYS,
-    )
+    return _encode(to_entries(documents), 0 if in_order else orjson.OPT_SORT_KEYS)
+
+
+def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
+    """Return the objects that `encode_documents` encodes."""
+    entries, last = [], NO_TYPES
+    for document in documents:
+        entry = {
+            "id": document.id,
+            "value": document.value,
+            "media_type": document.media_type,
+            "properties": document.properties,
+        }
+        if document.types:
+            entry["types"] = document.types == last or document.types
+            last = document.types
+        entries.append(entry)
+    return entries
 
 
 def decode_documents(payload: bytes) -> tuple[Document, ...]:
     """Decode the output of `encode_documents`. Raises `InvalidInput` for any other bytes."""
+    documents, last = [], NO_TYPES
     try:
-        return tuple(
-            Document(DocumentId(item["id"]), item["value"], item["media_type"], item["properties"])
-            for item in decode_value(payload)
-        )
+        for item in decode_value(payload):
+            name, types = DocumentId(item["id"]), item.get("types", NO_TYPES)
+            if types:
+                types = last = last if types is True else types
+            documents.append(
+                Document(name, item["value"], item["media_type"], item["properties"], types)
+            )
     except (KeyError, TypeError) as error:
         raise InvalidInput("the payload is not a valid encoding of documents") from error
+    return tuple(documents)
 
 
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:

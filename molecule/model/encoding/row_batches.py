@@ -4,12 +4,12 @@ A batch is the length of its header in four bytes, the header as JSON, and the c
 the order of the header.
 
 Invariant: `Rows.documents` returns exactly the documents that the rows were made of, with their
-ids, properties and field order.
+ids, properties, field types and field order.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import compress, repeat, takewhile
+from itertools import chain, compress, groupby, repeat, takewhile
 from typing import Any, Final
 
 import orjson
@@ -17,7 +17,14 @@ import orjson
 from molecule.model.document import Batch, Document
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.errors import DamagedData
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    nest,
+    unnest,
+)
 from molecule.model.naming.ids import DocumentId
+from molecule.model.type_inheritance import has_types, inherited_types
 
 _VERSION: Final = 1
 _LENGTH_BYTES: Final = 4
@@ -30,7 +37,7 @@ class Rows:
     """A table of documents.
 
     If all values are objects with the same fields, `columns` has one column per field. Otherwise
-    `whole` holds the values.
+    `whole` holds the values. Either way, the columns carry the types of the fields.
 
     A document's id is `parent`, a full stop and its entry in `ids`. Without `ids`, the entries are
     consecutive numbers that start at `first`. All documents have `media_type` and `properties`,
@@ -48,15 +55,17 @@ class Rows:
     own: Column | None = None
 
     @classmethod
-    def of_values(cls, values: list[Any]) -> "Rows":
+    def of_values(cls, values: list[Any], types: FieldTypes = NO_TYPES) -> "Rows":
         """Return rows with these values, and neither ids nor properties."""
-        return cls(len(values)).with_values(values)
+        return cls(len(values)).with_values(values, types)
 
     @classmethod
     def of_documents(cls, documents: Sequence[Document]) -> "Rows":
         """Return the rows for one or more documents."""
         head = documents[0]
-        rows = cls.of_values([document.value for document in documents])
+        rows = cls(len(documents)).with_typed_values(
+            [document.value for document in documents], [document.types for document in documents]
+        )
         rows = rows.with_ids([document.id for document in documents])
         if all(
             item.properties == head.properties and item.media_type == head.media_type
@@ -64,6 +73,34 @@ class Rows:
         ):
             return replace(rows, media_type=head.media_type, properties=head.properties)
         return replace(rows, own=Column([[item.media_type, item.properties] for item in documents]))
+
+    @classmethod
+    def concat(cls, parts: Sequence["Rows"]) -> "Rows":
+        """Return the documents of all parts in order, with their ids, properties and types."""
+        parts = [part for part in parts if part.count] or parts[:1] or [cls(0)]
+        head = parts[0]
+        if len(parts) == 1:
+            return head
+        rows = cls(sum(map(len, parts)))
+        if head.names and all(part.names == head.names for part in parts):
+            tables = [part.fields() for part in parts]
+            rows = rows.with_columns(
+                {name: Column.concat([table[name] for table in tables]) for name in head.names}
+            )
+        else:
+            rows = replace(rows, whole=Column.concat([part.as_column() for part in parts]))
+        if all(part.parent == head.parent and part.numbers() is not None for part in parts):
+            numbers = list(chain.from_iterable(part.numbers() or () for part in parts))
+            rows = replace(rows, parent=head.parent, ids=Column(numbers, Kind.INTEGER))
+        else:
+            rows = rows.with_ids([name for part in parts for name in part.document_ids()])
+        shared = (None, head.media_type, head.properties)
+        if all((part.own, part.media_type, part.properties) == shared for part in parts):
+            return replace(rows, media_type=head.media_type, properties=head.properties)
+        own = [
+            part.own or Column([[part.media_type, part.properties]] * len(part)) for part in parts
+        ]
+        return replace(rows, own=Column.concat(own))
 
     def __len__(self) -> int:
         return self.count
@@ -84,6 +121,39 @@ class Rows:
         cells = zip(*(column.values for column in self.columns.values()), strict=True)
         return list(map(dict, map(zip, repeat(tuple(self.columns)), cells)))
 
+    def fields(self) -> Mapping[str, Column]:
+        """Return a typed column for each field that any row has, with null where it is absent."""
+        if self.whole is None:
+            return self.columns or {}
+        objects = (value for value in self.whole.values if type(value) is dict)
+        return {
+            name: self.whole.field(name) for name in dict.fromkeys(chain.from_iterable(objects))
+        }
+
+    def as_column(self) -> Column:
+        """Return the whole values as one typed column."""
+        return self.whole or _whole_column(self.values(), self.row_types())
+
+    @property
+    def types(self) -> FieldTypes:
+        """For each field with a declared type, the type that holds its values in all rows."""
+        if self.whole is not None:
+            return unnest(self.whole.declared)
+        return {
+            name: one.declared for name, one in self.fields().items() if one.declared
+        } or NO_TYPES
+
+    def row_types(self) -> list[FieldTypes]:
+        """Return the field types of each document."""
+        if self.whole is not None:
+            return list(map(unnest, self.whole.value_types()))
+        typed = {name: column for name, column in self.fields().items() if column.has_types}
+        if not any(column.mixed for column in typed.values()):
+            return [self.types] * self.count
+        each = list(zip(*(column.value_types() for column in typed.values()), strict=True))
+        shared = {row: dict(compress(zip(typed, row, strict=True), row)) for row in set(each)}
+        return [shared[row] for row in each]
+
     def numbers(self) -> Sequence[int] | None:
         """Return each document's position under `parent`, or None if not all are its children."""
         if self.ids is None:
@@ -97,11 +167,11 @@ class Rows:
 
     def documents(self) -> list[Document]:
         """Return the rows as documents."""
-        ids, values = self.document_ids(), self.values()
+        ids, values, types = self.document_ids(), self.values(), self.row_types()
         if self.own is None:
             shared = repeat(self.media_type), repeat(self.properties)
-            return list(map(Document, ids, values, *shared))
-        return list(map(Document, ids, values, *zip(*self.own.values, strict=True)))
+            return list(map(Document, ids, values, *shared, types))
+        return list(map(Document, ids, values, *zip(*self.own.values, strict=True), types))
 
     @property
     def size_bytes(self) -> int:
@@ -122,13 +192,44 @@ class Rows:
             return replace(self, columns=None, whole=Column([{} for _ in range(self.count)]))
         return replace(self, columns=columns, whole=None)
 
-    def with_values(self, values: list[Any]) -> "Rows":
-        """Return the same documents with other values."""
+    def with_values(self, values: list[Any], types: FieldTypes | None = None) -> "Rows":
+        """Return the same documents with other values.
+
+        Without `types`, unchanged fields keep their types, as in `Document.with_value`.
+        """
+        if types is None:
+            return self._with_inherited_types(values)
         names = tuple(values[0]) if set(map(type, values)) == {dict} else ()
         if not names or not all(map(names.__eq__, map(tuple, values))):
-            return replace(self, columns=None, whole=Column(values))
-        cells = map(list, zip(*map(dict.values, values), strict=True))
-        return self.with_columns(dict(zip(names, map(Column, cells), strict=True)))
+            return replace(self, columns=None, whole=Column(values, declared=nest(types)))
+        cells = zip(names, zip(*map(dict.values, values), strict=True), strict=True)
+        return self.with_columns(
+            {name: Column(list(each), declared=types.get(name, "")) for name, each in cells}
+        )
+
+    def with_typed_values(self, values: list[Any], types: Sequence[FieldTypes]) -> "Rows":
+        """Return the same documents with other values, given the field types of each."""
+        if not types or types.count(types[0]) == len(types):
+            return self.with_values(values, types[0] if types else NO_TYPES)
+        columns = self.with_values(values, NO_TYPES).columns
+        if columns is None:
+            return replace(self, columns=None, whole=_whole_column(values, types))
+        return self.with_columns(
+            {
+                name: Column.of_typed(column.values, [each.get(name, "") for each in types])
+                for name, column in columns.items()
+            }
+        )
+
+    def _with_inherited_types(self, values: list[Any]) -> "Rows":
+        if self.whole is not None:
+            is_typed = any(map(has_types, self.whole.values, self.row_types()))
+        else:
+            is_typed = any(one.has_types or one.has_bytes for one in self.fields().values())
+        if not is_typed:
+            return self.with_values(values, NO_TYPES)
+        types = list(map(inherited_types, self.values(), self.row_types(), values))
+        return self.with_typed_values(values, types)
 
     def with_ids(self, ids: Sequence[str]) -> "Rows":
         """Return the same values with these ids."""
@@ -156,7 +257,7 @@ class Rows:
 
     def _select(self, select: Callable[[list[Any]], list[Any]]) -> "Rows":
         def of(column: Column) -> Column:
-            return column.with_values(select(column.values))
+            return column.select(select)
 
         ids = of(self._id_column())
         return replace(
@@ -181,6 +282,13 @@ class Rows:
                 yield role, "", other
 
 
+def _whole_column(values: list[Any], types: Sequence[FieldTypes]) -> Column:
+    nested: list[str] = []
+    for each, run in groupby(types):
+        nested += [nest(each)] * len(list(run))
+    return Column.of_typed(values, nested)
+
+
 def _common_parent(lowest: str, highest: str) -> str:
     pairs = zip(lowest.split(".")[:-1], highest.split(".")[:-1], strict=False)
     return ".".join(part for part, _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
@@ -197,9 +305,17 @@ def encode(rows: Rows) -> bytes:
         [role, name, len(column.compressed), column.size_bytes, column.kind, column.declared]
         for role, name, column in columns
     ]
-    header = orjson.dumps({"version": _VERSION, "count": rows.count, "columns": described})
+    facts = {"version": _VERSION, "count": rows.count, "columns": described}
+    if any(column.mixed for _, _, column in columns):
+        facts["mixed"] = [_numbered(column.mixed or []) for _, _, column in columns]
+    header = orjson.dumps(facts)
     parts = (column.compressed for _, _, column in columns)
     return b"".join((len(header).to_bytes(_LENGTH_BYTES), header, *parts))
+
+
+def _numbered(types: list[str]) -> tuple[list[str], list[int]]:
+    numbers = {declared: number for number, declared in enumerate(dict.fromkeys(types))}
+    return list(numbers), [numbers[declared] for declared in types]
 
 
 def decode(content: bytes, document: Document) -> Rows:
@@ -211,9 +327,12 @@ def decode(content: bytes, document: Document) -> Rows:
         raise DamagedData(f"a batch has version {header['version']}, but only {_VERSION} is known")
     fields: dict[str, Column] = {}
     others: dict[str, Column] = {}
-    for role, name, length, size_bytes, kind, declared in header["columns"]:
+    for at, (role, name, length, size_bytes, kind, declared) in enumerate(header["columns"]):
         compressed, offset = content[offset : offset + length], offset + length
         column = Column.from_compressed(compressed, size_bytes, Kind(kind), declared)
+        if "mixed" in header:
+            distinct, numbers = header["mixed"][at]
+            column.mixed = [distinct[number] for number in numbers] or None
         (fields if role == "field" else others)[name if role == "field" else role] = column
     return Rows(
         header["count"],

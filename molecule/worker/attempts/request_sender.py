@@ -237,6 +237,8 @@ class RequestSender:
                 self.has_left_doubt = True
             result = opened.redact_failure(item.step, result)
             return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
+        if reading is not None and reading.builder.types:
+            result = replace(result, types=reading.builder.types)
         result, quoted = await opened.inspect_reply(item.step, result)
         quotes = tuple((quoted | reading.quoted if reading else quoted).items())
         batched = None

@@ -108,7 +108,7 @@ class LongLists:
 
         def build() -> Reply | None:
             try:
-                builder.extend(values)
+                builder.extend(values, reply.types)
                 return replace(reply, values=builder.finish())
             except StepError:
                 return None  # The values stay in memory, where they are already.

@@ -26,6 +26,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.output_types import with_list_types, with_types
 from molecule.component.paging import perform_all
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
@@ -59,14 +60,17 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
         result = _guarded(
             step, partial(step.component.process_list, instruction.documents, context)
         )
-        return (_outcome(step, result),)
+        outcome = _outcome(step, result)
+        if isinstance(outcome, tuple):
+            outcome = with_list_types(instruction.documents, outcome)
+        return (outcome,)
     if len(instruction.documents) > 1 and hasattr(step.component, "run_scripts_ahead"):
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
     outcomes: list[Outcome] = []
     process = partial(_change_state, step) if step.spec.changes_state else step.component.process
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
-        result = _guarded(step, partial(process, document, context))
-        outcomes.append(_outcome(step, result))
+        outcome = _outcome(step, _guarded(step, partial(process, document, context)))
+        outcomes.append(with_types(document, outcome) if isinstance(outcome, tuple) else outcome)
         if time.perf_counter() > stop_at:
             break
     return tuple(outcomes)

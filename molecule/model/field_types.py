@@ -1,0 +1,194 @@
+"""Interpret the types that fields have at their source, which their JSON values do not show.
+
+A declared type is an SQL type name as PostgreSQL or DuckDB spells it, or "" if it is unknown. An
+object, or a list of objects, declares the types of its own fields as JSON text; see `nest`.
+
+Invariant: a type never changes a value. A string whose type is binary is the base64 form of bytes.
+"""
+
+import datetime as dt
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from enum import StrEnum
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
+
+import orjson
+
+FieldTypes = Mapping[str, str]
+"""The declared types of an object's fields. Many documents share one mapping."""
+NO_TYPES: Final[FieldTypes] = {}
+
+
+class Family(StrEnum):
+    """A group of types that differ only in size. Its value is the widest usual type."""
+
+    UNKNOWN = ""
+    TEXT = "text"
+    BOOLEAN = "boolean"
+    INTEGER = "bigint"
+    DECIMAL = "numeric"
+    FLOAT = "double precision"
+    BINARY = "bytea"
+    DATE = "date"
+    TIME = "time"
+    TIME_WITH_ZONE = "timetz"
+    TIMESTAMP = "timestamp"
+    TIMESTAMP_WITH_ZONE = "timestamptz"
+    INTERVAL = "interval"
+    UUID = "uuid"
+    JSON = "jsonb"
+
+
+class FieldType(NamedTuple):
+    """A parsed type. `size` is a decimal's digits, a time's fractional digits or a length."""
+
+    family: Family
+    size: int | None = None
+    scale: int = 0
+
+
+BINARY: Final = Family.BINARY.value
+_NAMED: Final = {
+    name: FieldType(family)
+    for family, names in {
+        Family.TEXT: "varchar,character varying,character,bpchar,char",
+        Family.BOOLEAN: "bool",
+        Family.INTEGER: "tinyint,smallint,integer,int,int2,int4,int8,utinyint,usmallint,uinteger",
+        Family.DECIMAL: "decimal,hugeint,uhugeint",
+        Family.FLOAT: "real,float,float4,float8,double",
+        Family.BINARY: "blob",
+        Family.DATE: "date",
+        Family.TIME: "time without time zone",
+        Family.TIME_WITH_ZONE: "time with time zone",
+        Family.TIMESTAMP: "timestamp without time zone,timestamp_s,timestamp_ms",
+        Family.TIMESTAMP_WITH_ZONE: "timestamp with time zone",
+        Family.INTERVAL: "interval",
+        Family.UUID: "uuid",
+        Family.JSON: "json",
+    }.items()
+    for name in (family.value, *names.split(","))
+} | {
+    "ubigint": FieldType(Family.DECIMAL, 20),
+    "timestamp_ns": FieldType(Family.TIMESTAMP, 9),
+    "time_ns": FieldType(Family.TIME, 9),
+}
+_MODIFIERS: Final = re.compile(r"\(([0-9]{1,8})(?:, ?(-?[0-9]{1,4}))?\)")
+_DATE: Final = r"\d{4}-\d\d-\d\d"
+_TIME: Final = r"([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,6})?"
+_FORMS: Final = {
+    Family.TEXT: r"(?s).*",
+    Family.BINARY: "",
+    Family.DECIMAL: r"-?(0|[1-9]\d*)(\.\d+)?",
+    Family.DATE: _DATE,
+    Family.TIME: _TIME,
+    Family.TIMESTAMP: f"{_DATE}T{_TIME}",
+    Family.TIMESTAMP_WITH_ZONE: rf"{_DATE}T{_TIME}(Z|[-+]\d\d:\d\d)",
+    Family.UUID: r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}",
+}
+_CLASSES: Final[Mapping[Family, tuple[type, ...]]] = {
+    Family.BOOLEAN: (bool,),
+    Family.DECIMAL: (int, float),
+    Family.FLOAT: (float,),
+    Family.BINARY: (bytes,),
+    Family.JSON: (dict, list),
+}
+_MICROSECOND_DIGITS: Final = 6
+
+
+@lru_cache(maxsize=1024)
+def parse(declared: str) -> FieldType:
+    """Return the family and size of a declared type. Arrays and objects are `UNKNOWN`."""
+    named = _NAMED.get(_MODIFIERS.sub("", declared, count=1).lower())
+    if named is None:
+        return FieldType(Family.UNKNOWN)
+    modifiers = _MODIFIERS.search(declared)
+    if modifiers is None:
+        return named
+    size, scale = int(modifiers[1]), int(modifiers[2] or 0)
+    return FieldType(named.family, max(size - min(scale, 0), scale), max(scale, 0))
+
+
+def is_binary(declared: str) -> bool:
+    """Return whether the strings of this type stand for bytes."""
+    return parse(declared).family is Family.BINARY
+
+
+def nest(types: FieldTypes) -> str:
+    """Return the declared type of an object with these fields, or of a list of such objects."""
+    return orjson.dumps(types, default=dict).decode() if types else ""
+
+
+@lru_cache(maxsize=256)
+def unnest(declared: str) -> FieldTypes:
+    """Reverse `nest`. Any other type has no fields."""
+    return orjson.loads(declared) if declared.startswith("{") else NO_TYPES
+
+
+def widest(types: Collection[str]) -> str:
+    """Return a type that holds the values of all these distinct types, or "" if there is none."""
+    if len(types) <= 1:
+        return next(iter(types), "")
+    families = {parse(declared).family for declared in types}
+    if families == {Family.INTEGER, Family.DECIMAL}:
+        return Family.DECIMAL.value
+    if len(families) > 1:
+        return ""
+    family, size = families.pop(), max(parse(declared).size or 0 for declared in types)
+    is_finer = family.startswith("time") and size > _MICROSECOND_DIGITS
+    return f"{family}({size})" if is_finer else family.value
+
+
+def shared_type(types: Sequence[str], values: Sequence[Any]) -> str:
+    """Return the type of a column, given the type of each value.
+
+    Values without a type widen the type of the others if they have its form, and cancel it if not.
+    """
+    distinct = set(types)
+    if len(distinct) <= 1:
+        return widest(distinct)
+    if any(map(unnest, distinct)):
+        return nest(_shared_fields(types, values))
+    pairs = [pair for pair in zip(types, values, strict=True) if pair[1] is not None]
+    shared = widest({declared for declared, _ in pairs} - {""} or distinct - {""})
+    untyped = [value for declared, value in pairs if not declared]
+    if not untyped or not shared:
+        return shared
+    family = parse(shared).family
+    return widest({shared, family.value}) if have_form(family, untyped) else ""
+
+
+def have_form(family: Family, values: Iterable[Any]) -> bool:
+    """Return whether the family's widest type holds all these values exactly."""
+    return all(value is None or _has_form(family, value) for value in values)
+
+
+def _has_form(family: Family, value: Any) -> bool:
+    if type(value) is int and family in (Family.INTEGER, Family.FLOAT):
+        return value.bit_length() <= (63 if family is Family.INTEGER else 53)
+    if not isinstance(value, str):
+        return type(value) in _CLASSES.get(family, ())
+    form = _FORMS.get(family)
+    if form is None or not re.fullmatch(form, value, re.ASCII):
+        return False
+    if form.startswith(_DATE):
+        try:
+            dt.datetime.fromisoformat(value)
+        except ValueError:
+            return False
+    return True
+
+
+def _shared_fields(types: Sequence[str], values: Sequence[Any]) -> FieldTypes:
+    objects = [
+        (unnest(declared), item)
+        for declared, value in zip(types, values, strict=True)
+        for item in (value if type(value) is list else (value,))
+        if type(item) is dict
+    ]
+    shared = {}
+    for name in dict.fromkeys(name for each in dict.fromkeys(types) for name in unnest(each)):
+        cells = [item.get(name) for _, item in objects]
+        if declared := shared_type([own.get(name, "") for own, _ in objects], cells):
+            shared[name] = declared
+    return shared
