@@ -167,6 +167,11 @@ def evaluate(run: Run, inputs: Any, *, has_integers: bool = False) -> Any:
         _CURRENT.reset(token)
 
 
+def has_long_fraction(value: Any) -> bool:
+    """Return whether a value needs `evaluate` even if the engine has integers of any size."""
+    return any(isinstance(leaf, ExactNumber) and not leaf.is_integer for leaf in _leaves(value))
+
+
 def for_engine(value: Any) -> Any:
     """Return the result of a function with stand-ins for its long numbers.
 

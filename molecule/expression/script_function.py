@@ -1,6 +1,6 @@
 """Call custom functions that are written in JavaScript. A higher layer supplies the sandbox."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -39,13 +39,18 @@ class SandboxLost(Exception):
 
 
 class SandboxedCode(Protocol):
-    """Code in a sandbox. Both methods raise `ScriptError` and `SandboxLost`."""
+    """Code in a sandbox. Its methods raise `ScriptError` and `SandboxLost`."""
 
     def check(self) -> None:
         """Check the syntax. Raises `InvalidConfig` if the engine is not installed."""
 
     def run(self, arguments_json: str, *, now_ms: int, seed: int) -> str:
         """Call the code with a JSON array of arguments, and return the result as JSON."""
+
+    def run_many(
+        self, arguments_jsons: Sequence[str], *, now_ms: int, seed: int
+    ) -> list[str | None]:
+        """Return what `run` does for each array, or None where `run` must be called to find out."""
 
 
 class SandboxedFunction(SandboxedCode, Protocol):

@@ -15,7 +15,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache
 from importlib.util import find_spec
 from queue import SimpleQueue
@@ -45,6 +45,7 @@ _LIMIT_MESSAGES: Final = {
 }
 _KILLED: Final = b"!" + json.dumps([_TIMEOUT, 0]).encode()
 _RESPONSES_BYTES_MAX: Final = 128 * 1024
+_CALLS_AT_ONCE: Final = 128
 _KEYS: Final = itertools.count()
 
 
@@ -80,7 +81,19 @@ class JavaScript:
     def run(self, arguments_json: str, *, now_ms: int, seed: int) -> str:
         """Return the result as JSON. Raises `ScriptError` or `SandboxLost`."""
         request = _request(arguments_json, now_ms, seed)
-        return self._result(self._responses.get(request) or self._call([request]))
+        return self._result(self._responses.get(request) or self._call([request])[0])
+
+    def run_many(
+        self, arguments_jsons: Sequence[str], *, now_ms: int, seed: int
+    ) -> list[str | None]:
+        """Return the results of many calls, with None for each that fails."""
+        requests = [_request(text, now_ms, seed) for text in arguments_jsons]
+        responses: list[bytes] = []
+        while (done := len(responses)) < len(requests):
+            responses += self._call(requests[done : done + _CALLS_AT_ONCE])
+            if responses[-1] is _KILLED:
+                raise ScriptError(_LIMIT_MESSAGES[_TIMEOUT], is_limit=True)
+        return [each[1:].decode() if each.startswith(b"=") else None for each in responses]
 
     def run_ahead(self, arguments_jsons: Iterable[str], *, now_ms: int, seed: int) -> None:
         """Make calls that `run` will ask for in one exchange, which costs more than most calls."""
@@ -89,8 +102,8 @@ class JavaScript:
         if new and sum(map(len, new)) < _READ_BYTES:
             self._call(new)
 
-    def _call(self, requests: list[str]) -> bytes:
-        """Remember the responses to some requests, and return the first."""
+    def _call(self, requests: list[str]) -> list[bytes]:
+        """Remember and return the responses to the first requests, at least one."""
         line = b"call %d %b\n" % (self._key, "\t".join(requests).encode())
         reply = self._pool.exchange(line, self._load)
         responses, size = reply.split(b"\t"), len(line) + len(reply)
@@ -100,7 +113,7 @@ class JavaScript:
         if size <= _RESPONSES_BYTES_MAX and (reply is not _KILLED or len(requests) == 1):
             self._responses.update(zip(requests, responses, strict=False))
             self._responses_bytes += size
-        return responses[0]
+        return [reply] if reply is _KILLED else responses
 
     def _result(self, response: bytes) -> str:
         if response.startswith(b"="):

@@ -1,25 +1,33 @@
 """The `script` step: transform documents with sandboxed Python or JavaScript."""
 
+from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
 from molecule.expression import long_numbers
-from molecule.expression.json_text import to_exact_text
+from molecule.expression.backend import ExpressionError
+from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.steps.transform.javascript_sandbox import JavaScript
 from molecule.steps.transform.script_sandbox import Python, shared_pool
 
 _NULL: Final = "null"
+_ROWS_PER_CALL: Final = 1_024
+_BYTES_PER_CALL: Final = 512 * 1024
+_SHRINKING: Final = 8
 
 
 @step(
@@ -88,12 +96,42 @@ class Script:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
-        value = long_numbers.evaluate(
-            partial(self._run, names=context.names),
-            [document.value, document.properties],
-            has_integers=True,
-        )
+        value = self._evaluate([document.value, document.properties], context.names)
         return Emit(None, document.with_value(value))
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
+        """Run many rows per sandbox call. A row that fails runs again alone, for its error."""
+        own = [pair[1] for pair in rows.own.values] if rows.own else [rows.properties] * len(rows)
+        inputs = list(map(list, zip(rows.values(), own, strict=True)))
+        texts = list(map(_plain_json, inputs))
+        results = self._run_many(list(filter(None, texts)), context.names)
+        values, errors = [], {}
+        for index, text in enumerate(texts):
+            value = _value_or_none(next(results)) if text else None
+            try:
+                values.append(
+                    self._evaluate(inputs[index], context.names) if value is None else value
+                )
+            except StepError as error:
+                errors[index] = error
+        kept = rows.where([index not in errors for index in range(len(rows))])
+        return RowsOutcome(kept.with_values(values), errors)
+
+    def _run_many(self, texts: list[str], names: Names) -> Iterator[str | None]:
+        """Yield each result, and send fewer rows at once if together they exceed a limit."""
+        size = min(_ROWS_PER_CALL, _BYTES_PER_CALL * len(texts) // sum(map(len, texts)) + 1)
+        done = 0
+        while done < len(texts):
+            part = texts[done : done + size]
+            try:
+                yield from self._code.run_many(part, now_ms=names.now_ms, seed=names.seed)
+            except (ScriptError, SandboxLost):
+                yield from [None] * len(part)
+                size = max(size // _SHRINKING, min(size, _SHRINKING))
+            done += len(part)
+
+    def _evaluate(self, inputs: list[Any], names: Names) -> Any:
+        return long_numbers.evaluate(partial(self._run, names=names), inputs, has_integers=True)
 
     def _run(self, inputs: list[Any], names: Names) -> Any:
         try:
@@ -116,6 +154,23 @@ class Script:
         if result_json == _NULL:
             raise _code_error(f"the script returned {self._no_value}; return the new value")
         return value
+
+
+def _plain_json(inputs: list[Any]) -> str:
+    """Return a call's arguments as JSON, or an empty string if they need a call of their own."""
+    try:
+        return to_text(inputs)
+    except ExpressionError:
+        with suppress(TypeError):
+            return "" if long_numbers.has_long_fraction(inputs) else to_exact_text(inputs)
+    return ""
+
+
+def _value_or_none(result_json: str | None) -> Any:
+    try:
+        return lossless_json.loads(result_json) if result_json else None
+    except ValueError:
+        return None
 
 
 def _format_error(script_error: ScriptError) -> str:

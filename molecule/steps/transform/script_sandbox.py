@@ -12,11 +12,13 @@ when their time limit expires.
 
 import asyncio
 import io
+import re
 import sys
 import token
 import tokenize
+from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
-from functools import cache
+from functools import cache, lru_cache
 from importlib.util import find_spec
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Final
@@ -31,6 +33,23 @@ if TYPE_CHECKING:
 
 _HEAD: Final = "def script(document, properties):\n"
 _CALL: Final = "\nimport json as _json\n_json.dumps(script(*_json.loads(_given)))"
+_CALL_MANY: Final = """
+import json as _json, random as _random
+def _each():
+    results = []
+    for given in _given:
+        if _seed is not None:
+            _random.seed(_seed)
+        try:
+            results.append(_json.dumps(script(*_json.loads(given))))
+        except Exception:
+            results.append(None)
+    return results
+_each()"""
+_MAY_KEEP_STATE: Final = re.compile(
+    r"\b(?:global\s|(?:exec|eval|Random|seed|sleep|[gs]etcontext)\b)"
+)
+"""Matches code in which one call could affect the next, so that each needs a new session."""
 _LINES_ABOVE: Final = 1
 _ATTEMPTS: Final = 2
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -59,6 +78,13 @@ class Python:
 
     def run(self, arguments_json: str, *, now_ms: int, seed: int) -> str:
         return self._pool.run(self._code, arguments_json, now_ms=now_ms, seed=seed)
+
+    def run_many(
+        self, arguments_jsons: Sequence[str], *, now_ms: int, seed: int
+    ) -> list[str | None]:
+        if _MAY_KEEP_STATE.search(self._code):
+            return [None] * len(arguments_jsons)
+        return self._pool.run_many(self._code, arguments_jsons, now_ms=now_ms, seed=seed)
 
 
 class SandboxPool:
@@ -95,8 +121,16 @@ class SandboxPool:
         )
         return str(result)
 
+    def run_many(
+        self, code: str, input_jsons: Sequence[str], *, now_ms: int, seed: int
+    ) -> list[str | None]:
+        """Run `code` on many inputs within the limits for one. A call that fails gives None."""
+        inputs = {"_given": list(input_jsons), "_seed": seed if "random" in code else None}
+        text = _wrap_in_function(code) + _CALL_MANY
+        return list(self._execute(text, code, inputs, now_ms=now_ms, seed=seed))
+
     def _execute(
-        self, text: str, code: str, inputs: dict[str, str], *, now_ms: int, seed: int
+        self, text: str, code: str, inputs: dict[str, Any], *, now_ms: int, seed: int
     ) -> Any:
         import pydantic_monty as monty
 
@@ -168,6 +202,7 @@ def is_on_loop() -> bool:
     return True
 
 
+@lru_cache(maxsize=64)
 def _wrap_in_function(code: str) -> str:
     """Wrap the code in a function, so that it can use `return`."""
     inside = _lines_inside_strings(code)
