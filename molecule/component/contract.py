@@ -73,6 +73,14 @@ class Table:
 
 
 @dataclass(frozen=True, slots=True)
+class PartStore:
+    """Stores and returns the parts of `Stored` values. Both functions block."""
+
+    keep: Callable[[bytes], DocumentRef]
+    fetch: Callable[[DocumentRef], bytes]
+
+
+@dataclass(frozen=True, slots=True)
 class StepContext:
     """The context that a step receives with its document. It is identical on every retry.
 
@@ -86,6 +94,8 @@ class StepContext:
     names: Names
     tables: Mapping[str, Table] = field(default_factory=dict)
     lines: list[str] = field(default_factory=list)
+    parts: PartStore | None = field(default=None, kw_only=True)
+    """Set for a step with the attribute `uses_parts`, which must be `slow` to store anything."""
     each: tuple[Names, ...] = ()
     answers: list[Answer] = field(default_factory=list)
     """HTTP responses added by the `respond` step. The engine sends them with its next command."""

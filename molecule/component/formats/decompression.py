@@ -75,7 +75,7 @@ def _decompress_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
     in_stream = False
     streams = 0
     for chunk in chunks:
-        rest = chunk
+        rest = chunk.lstrip(b"\0") if streams and not in_stream else chunk
         while rest or (in_stream and not inflate.needs_input):
             in_stream = True
             try:
@@ -86,7 +86,7 @@ def _decompress_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
                 yield piece
             rest = b""
             if inflate.eof:
-                rest = inflate.unused_data
+                rest = inflate.unused_data.lstrip(b"\0")
                 inflate = bz2.BZ2Decompressor()
                 in_stream = False
                 streams += 1

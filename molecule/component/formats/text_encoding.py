@@ -1,6 +1,8 @@
 """Encode and decode strings in the charsets that partner systems use."""
 
 import codecs
+from collections.abc import Iterator
+from itertools import chain
 from typing import Final
 
 from molecule.expression.expression import data_error
@@ -28,17 +30,35 @@ def decode_text(content: bytes, charset: str) -> str:
 
     Raises a `data` error that gives the offset of the first invalid byte.
     """
-    codec, mark = charset, _BYTE_ORDER_MARKS.get(charset, b"")
-    if charset == "utf-16":
-        is_big = content.startswith(codecs.BOM_UTF16_BE)
-        codec, mark = (
-            ("utf-16be", codecs.BOM_UTF16_BE) if is_big else ("utf-16le", _LITTLE_ENDIAN_BOM)
-        )
+    codec, mark = _codec_and_mark(content, charset)
     try:
         return content.removeprefix(mark).decode(codec)
     except UnicodeDecodeError as error:
         offset = error.start + (len(mark) if content.startswith(mark) else 0)
         raise data_error(f"not valid {charset} at byte {offset}", field="charset") from None
+
+
+def _codec_and_mark(start: bytes, charset: str) -> tuple[str, bytes]:
+    if charset == "utf-16":
+        charset = "utf-16be" if start.startswith(codecs.BOM_UTF16_BE) else "utf-16le"
+    return charset, _BYTE_ORDER_MARKS.get(charset, b"")
+
+
+def transcode(chunks: Iterator[bytes], read: str, write: str, *, replace: bool) -> Iterator[bytes]:
+    """Yield the result of `decode_text` and `encode_text` for content in large pieces."""
+    first = next(chunks, b"")
+    codec, mark = _codec_and_mark(first, read)
+    decoder = codecs.getincrementaldecoder(codec)()
+    end = len(mark) if first.startswith(mark) else 0
+    yield (written_mark := encode_text("", write))
+    for chunk in chain([first[end:]], chunks, [None]):
+        end += len(chunk or b"")
+        try:
+            text = decoder.decode(chunk or b"", final=chunk is None)
+        except UnicodeDecodeError as error:
+            offset = end - len(error.object) + error.start
+            raise data_error(f"not valid {read} at byte {offset}", field="charset") from None
+        yield encode_text(text, write, replace=replace).removeprefix(written_mark)
 
 
 def encode_text(text: str, charset: str, *, replace: bool = False) -> bytes:

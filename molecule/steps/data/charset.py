@@ -2,12 +2,13 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.text_encoding import CHARSETS, decode_text, encode_text
+from molecule.component.formats.text_encoding import CHARSETS, decode_text, encode_text, transcode
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
 from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
+from molecule.steps.data.stored_content import chunks_of, gathered, loads_stored
 
 
 @step(
@@ -53,6 +54,8 @@ from molecule.steps.data.content import FROM, emit_result, input_bytes, input_te
 class DataCharset:
     """Converts charsets. The output is bytes if `write` is set, and otherwise a string."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._read = config.optional_text("read")
         self._write = config.optional_text("write")
@@ -63,6 +66,16 @@ class DataCharset:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the converted string or bytes."""
+        source = document.value
+        if isinstance(source, Stored) and self._read and self._write and not self._from:
+            chunks = transcode(
+                chunks_of(source, context), self._read, self._write, replace=self._replace
+            )
+            return emit_result(document, gathered(chunks, source, context))
+        return self._convert(document, context)
+
+    @loads_stored
+    def _convert(self, document: Document, context: StepContext) -> Emit:
         del context
         if self._read:
             text = decode_text(input_bytes(document, self._from), self._read)

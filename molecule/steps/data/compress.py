@@ -4,15 +4,18 @@ import bz2
 import io
 import zipfile
 import zlib
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.formats.writers.callback_file import CallbackFile
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
-from molecule.model.document import Document
-from molecule.steps.data.content import FROM, emit_result, input_bytes
+from molecule.model.document import Document, Stored
+from molecule.steps.data.content import FROM, emit_result
+from molecule.steps.data.stored_content import chunks_of, gathered, input_content
 
 COMPRESSIONS: Final = ("gzip", "zip", "bz2", "zlib")
 _GZIP_WBITS: Final = 31
@@ -55,6 +58,8 @@ class DataCompress:
     The output contains no current timestamp, so a retry produces the same bytes.
     """
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._name = config.template("name")
@@ -62,27 +67,45 @@ class DataCompress:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the compressed bytes."""
-        content = input_bytes(document, self._from)
-        match self._as:
-            case "zip":
-                packed = _zip(content, self._name.text(document, context.names))
-            case "bz2":
-                packed = bz2.compress(content)
-            case _:
-                wbits = _GZIP_WBITS if self._as == "gzip" else zlib.MAX_WBITS
-                compressor = zlib.compressobj(_LEVEL, zlib.DEFLATED, wbits)
-                packed = compressor.compress(content) + compressor.flush()
-        return emit_result(document, packed)
+        content = input_content(document, self._from)
+        chunks = chunks_of(content, context)
+        if self._as != "zip":
+            return emit_result(document, gathered(self._compress(chunks), content, context))
+        member = _zip_member(self._name.text(document, context.names))
+        if isinstance(content, Stored):
+            member.file_size = content.size_bytes  # It decides whether the header needs ZIP64.
+            return emit_result(document, gathered(_zip_stream(chunks, member), content, context))
+        packed = io.BytesIO()
+        with zipfile.ZipFile(packed, "w") as archive:
+            archive.writestr(member, content)
+        return emit_result(document, packed.getvalue())
+
+    def _compress(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
+        wbits = _GZIP_WBITS if self._as == "gzip" else zlib.MAX_WBITS
+        packer = bz2.BZ2Compressor() if self._as == "bz2" else zlib.compressobj(_LEVEL, wbits=wbits)
+        yield from map(packer.compress, chunks)
+        yield packer.flush()
 
 
-def _zip(content: bytes, name: str) -> bytes:
+def _zip_stream(chunks: Iterable[bytes], member: zipfile.ZipInfo) -> Iterator[bytes]:
+    """Yield an archive whose sizes and checksum follow the file, because they are not known yet."""
+    written: list[bytes] = []
+    with (
+        zipfile.ZipFile(CallbackFile(written.append), "w") as archive,
+        archive.open(member, "w") as file,
+    ):
+        for chunk in chunks:
+            file.write(chunk)
+            yield from written
+            written.clear()
+    yield from written
+
+
+def _zip_member(name: str) -> zipfile.ZipInfo:
     # The recipient may trust the name, so it must not escape their target directory.
     escapes = ".." in name.replace("\\", "/").split("/")
     if not name or name.endswith("/") or "\0" in name or escapes:
         raise data_error(f"name: {name!r} is not a valid file name", field="name")
-    packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
-        member = zipfile.ZipInfo(name, _ZIP_EPOCH)
-        member.compress_type = zipfile.ZIP_DEFLATED
-        archive.writestr(member, content)
-    return packed.getvalue()
+    member = zipfile.ZipInfo(name, _ZIP_EPOCH)
+    member.compress_type = zipfile.ZIP_DEFLATED
+    return member

@@ -41,7 +41,7 @@ def input_bytes(document: Document, names: tuple[str, ...]) -> bytes:
     raise data_error(f"from: must be a string or bytes, but is {_describe(value)}", field="from")
 
 
-def emit_result(document: Document, result: str | bytes) -> Emit:
+def emit_result(document: Document, result: str | bytes | Stored) -> Emit:
     """Emit `result` as the document's value. The step's `output` may move it elsewhere."""
     media_type = "text/plain" if isinstance(result, str) else "application/octet-stream"
     return Emit(None, replace(document, value=result, media_type=media_type))

@@ -19,6 +19,7 @@ from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
 from molecule.steps.data.encode import ENCODINGS, INVALID_XML_CHARACTER
+from molecule.steps.data.stored_content import loads_stored
 
 _URL: Final = bytes.maketrans(b"-_", b"+/")
 _SPACE: Final = re.compile(rb"[ \t\r\n]+")
@@ -107,6 +108,8 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
 class DataDecode:
     """Decodes content. Malformed input is rejected instead of being decoded in part."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
@@ -116,6 +119,7 @@ class DataDecode:
                 f"as: {self._as} converts strings to strings, so charset does not apply; remove it"
             )
 
+    @loads_stored
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the decoded string or bytes."""
         del context

@@ -1,15 +1,17 @@
 """The `data.decompress` step: decompress bytes up to a size limit."""
 
-import bz2
-import gzip
-import io
 import struct
 import zipfile
 import zlib
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
+from functools import partial
 from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.formats.decompression import decompress
+from molecule.component.formats.records import UnreadableInput
 from molecule.component.formats.text_encoding import CHARSETS, decode_text
 from molecule.component.formats.zip_archives import (
     MEMBERS,
@@ -27,16 +29,22 @@ from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.scratch_files import spooled
 from molecule.steps.data.compress import COMPRESSIONS
-from molecule.steps.data.content import FROM, emit_result, input_bytes
+from molecule.steps.data.content import FROM, emit_result
+from molecule.steps.data.stored_content import chunks_of, input_content, size_of, stored_if_large
 
 _BYTES_DEFAULT: Final = 16 * 1024 * 1024
-_BYTES_MAX: Final = 64 * 1024 * 1024
+_IN_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
+_BYTES_MAX: Final = 8 * 1024**3
 _CORRUPTION_ERRORS: Final = (
-    OSError, EOFError, ValueError, RuntimeError, struct.error, zlib.error, zipfile.BadZipFile
+    OSError, EOFError, ValueError, RuntimeError, struct.error, zlib.error, zipfile.BadZipFile,
+    UnreadableInput,
 )  # fmt: skip
 """The exceptions that the compression libraries raise for corrupt input."""
-_PIECE_BYTES: Final = 1024
+_PIECE_BYTES: Final = 8 * 1024
+"""Decompressors copy their unused input after each stream, and there may be many small streams."""
+_OUTPUT_BYTES: Final = 256 * 1024
 _ENCRYPTED: Final = 0x41
 _HAS_UTF8_NAME: Final = 0x800
 _MEMBERS_MAX: Final = 10_000
@@ -63,7 +71,9 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
                 required=False,
             ),
             "bytes_max": Field.integer(
-                "Maximum decompressed size in bytes. Exceeding it is a `limit` error.",
+                "Maximum decompressed size in bytes. Exceeding it is a `limit` error. With a limit "
+                "above 64 MiB, a large result is stored in parts, which rules out `charset` and "
+                "`with_names`.",
                 default=_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_BYTES_MAX,
@@ -87,6 +97,8 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
 class DataDecompress:
     """Decompresses content. Corrupt input produces no partial output."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._charset = config.optional_text("charset")
@@ -96,27 +108,30 @@ class DataDecompress:
         self._with_names = config.boolean("with_names")
         if self._with_names and self._as != "zip":
             raise InvalidConfig("with_names: requires `as: zip`")
+        if self._bytes_max > _IN_MEMORY_BYTES_MAX and (self._with_names or self._charset):
+            raise InvalidConfig(
+                f"bytes_max: must be at most {_IN_MEMORY_BYTES_MAX} with `charset` or "
+                "`with_names`, because their output is held in memory"
+            )
 
     def process(self, document: Document, context: StepContext) -> Emit | list[Emit]:
         """Emit the decompressed bytes, or a string if `charset` is set."""
-        del context
-        packed = input_bytes(document, self._from)
-        if not packed:
+        packed = input_content(document, self._from)
+        if not size_of(packed):
             raise data_error(f"as: not valid {self._as}: the input is empty", field="as")
+        files, free_bytes = [], self._bytes_max
         try:
-            if self._as == "zip":
-                files = self._unzip(packed)
-            else:
-                files = [("", _decompress(packed, self._as, self._bytes_max + 1))]
+            with ExitStack() as stack:
+                for name, chunks in self._files(chunks_of(packed, context), stack):
+                    limited = self._limited(chunks, free_bytes)
+                    if self._bytes_max > _IN_MEMORY_BYTES_MAX:
+                        result = stored_if_large(limited, name or "the decompressed file", context)
+                        return emit_result(document, result)
+                    files.append((name, content := b"".join(limited)))
+                    free_bytes -= len(content)
         except _CORRUPTION_ERRORS as error:
-            raise data_error(
-                f"as: not valid {self._as}: {error_text.describe(error)}", field="as"
-            ) from None
-        if sum(len(content) for _, content in files) > self._bytes_max:
-            message = (
-                f"data.decompress: the output has more than {self._bytes_max} bytes (bytes_max)"
-            )
-            raise StepError(message, error_class=ErrorClass.LIMIT, field="bytes_max")
+            reason = error if isinstance(error, UnreadableInput) else error_text.describe(error)
+            raise data_error(f"as: not valid {self._as}: {reason}", field="as") from None
         if not self._with_names:
             return emit_result(document, self._decoded(*files[0]))
         return [
@@ -126,6 +141,16 @@ class DataDecompress:
             for at, (name, content) in enumerate(files)
         ]
 
+    def _limited(self, chunks: Iterable[bytes], free_bytes: int) -> Iterator[bytes]:
+        for chunk in chunks:
+            free_bytes -= len(chunk)
+            if free_bytes < 0:
+                message = (
+                    f"data.decompress: the output has more than {self._bytes_max} bytes (bytes_max)"
+                )
+                raise StepError(message, error_class=ErrorClass.LIMIT, field="bytes_max")
+            yield chunk
+
     def _decoded(self, name: str, content: bytes) -> str | bytes:
         try:
             return decode_text(content, self._charset) if self._charset else content
@@ -134,21 +159,22 @@ class DataDecompress:
                 raise
             raise data_error(f"{name}: {error.message}", field="charset") from None
 
-    def _unzip(self, packed: bytes) -> list[tuple[str, bytes]]:
-        """Return the selected files by name, stopping one byte past `bytes_max` in total."""
-        files, size = [], self._bytes_max + 1
-        with zipfile.ZipFile(io.BytesIO(packed)) as archive:
-            for item in self._select(archive):
-                # Other compression methods cannot be decompressed incrementally.
-                if item.flag_bits & _ENCRYPTED or item.compress_type not in _SUPPORTED_ZIP_METHODS:
-                    raise ValueError(
-                        f"{_name(item)} is encrypted or uses an unsupported compression method"
-                    )
-                with archive.open(item) as file:
-                    content = file.read(size)
-                files.append((_name(item), content))
-                size -= len(content)
-        return files
+    def _files(
+        self, packed: Iterable[bytes], stack: ExitStack
+    ) -> Iterator[tuple[str, Iterable[bytes]]]:
+        """Yield the name and the decompressed chunks of each selected file."""
+        if self._as != "zip":
+            yield "", _decompress(packed, self._as)
+            return
+        archive = stack.enter_context(zipfile.ZipFile(stack.enter_context(spooled(packed))))
+        for item in self._select(archive):
+            # Other compression methods cannot be decompressed incrementally.
+            if item.flag_bits & _ENCRYPTED or item.compress_type not in _SUPPORTED_ZIP_METHODS:
+                raise ValueError(
+                    f"{_name(item)} is encrypted or uses an unsupported compression method"
+                )
+            with archive.open(item) as file:
+                yield _name(item), iter(partial(file.read, _OUTPUT_BYTES), b"")
 
     def _select(self, archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
         items = [item for item in archive.infolist() if is_data_file(item.filename)]
@@ -171,48 +197,24 @@ class DataDecompress:
         return selected
 
 
-def _decompress(packed: bytes, form: str, size: int) -> bytes:
-    """Decompress the first `size` bytes, without ever holding more in memory."""
-    match form:
-        case "gzip":
-            with gzip.GzipFile(fileobj=io.BytesIO(packed)) as file:
-                return file.read(size)
-        case "bz2":
-            return _decompress_bz2(packed, size)
-        case _:
-            decompressor = zlib.decompressobj()
-            content = decompressor.decompress(packed, size)
-            if len(content) < size and (not decompressor.eof or decompressor.unused_data):
-                raise ValueError("the input is not exactly one complete stream")
-            return content
-
-
-def _decompress_bz2(packed: bytes, size: int) -> bytes:
-    """Decompress concatenated bz2 streams.
-
-    The standard library's reader is not used, because it ignores a corrupt stream after the first.
-    """
-    chunks: list[bytes] = []
-    offset = 0
-    while size and not (offset and _is_padding(packed, offset)):
-        decompressor = bz2.BZ2Decompressor()
-        length = _PIECE_BYTES
-        while size and not decompressor.eof:
-            part = packed[offset : offset + length]
-            if not part:
-                raise EOFError("the input is truncated")
-            chunks.append(decompressor.decompress(part, size))
-            size -= len(chunks[-1])
-            offset += len(part) - len(decompressor.unused_data)
-            # Unused input is copied, so start with small pieces in case there are many small
-            # streams.
-            length *= 2
-    return b"".join(chunks)
-
-
-def _is_padding(packed: bytes, offset: int) -> bool:
-    """Return whether the rest is empty or zero padding, which gzip also allows at the end."""
-    return not packed[offset : offset + 1].strip(b"\0") and not packed[offset:].strip(b"\0")
+def _decompress(chunks: Iterable[bytes], form: str) -> Iterator[bytes]:
+    pieces = (
+        chunk[at : at + _PIECE_BYTES]
+        for chunk in chunks
+        for at in range(0, len(chunk), _PIECE_BYTES)
+    )
+    if form != "zlib":
+        yield from decompress(pieces, "bzip2" if form == "bz2" else form)
+        return
+    decompressor = zlib.decompressobj()
+    for piece in pieces:
+        yield decompressor.decompress(piece, _OUTPUT_BYTES)
+        while decompressor.unconsumed_tail and not decompressor.eof:
+            yield decompressor.decompress(decompressor.unconsumed_tail, _OUTPUT_BYTES)
+        if decompressor.unused_data:
+            break
+    if not decompressor.eof or decompressor.unused_data:
+        raise ValueError("the input is not exactly one complete stream")
 
 
 def _name(item: zipfile.ZipInfo) -> str:

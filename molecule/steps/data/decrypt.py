@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
     ERRORS,
@@ -24,6 +24,7 @@ from molecule.steps.data.crypto_keys import (
     encryption_keys,
     run_offloaded,
 )
+from molecule.steps.data.stored_content import input_content, load, size_of, unload
 
 
 @operation(
@@ -73,16 +74,19 @@ class DataDecrypt:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the encrypted content and its associated data."""
-        content = input_bytes(document, self._from)
+        content = input_content(document, self._from)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
-            f"decrypt {len(content)} bytes", {"content": content, "associated": associated}
+            f"decrypt {size_of(content)} bytes", {"content": content, "associated": associated}
         )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return the decrypted content."""
         call.before_send()
-        content, associated = request.body["content"], request.body["associated"].encode()
+        content, associated = (
+            await load(request.body["content"], call),
+            request.body["associated"].encode(),
+        )
         if self._is_text:
             try:
                 content = decode_binary(content.decode("ascii", "replace"), "base64")
@@ -93,7 +97,7 @@ class DataDecrypt:
         )
         if self._charset:
             plaintext = decode_text(plaintext, self._charset)
-        return Reply((plaintext,), request.target)
+        return Reply((await unload(plaintext, request.body["content"], call),), request.target)
 
 
 def _decrypt(client: Keys, content: bytes, associated: bytes) -> bytes:

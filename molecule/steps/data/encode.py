@@ -3,7 +3,7 @@
 import base64
 import html
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 from urllib.parse import quote
 
@@ -12,9 +12,10 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
+from molecule.steps.data.content import FROM, emit_result, input_text
+from molecule.steps.data.stored_content import chunks_of, gathered, input_content
 
 _BYTE_ENCODERS: Final[dict[str, Callable[[bytes], str]]] = {
     "base64": lambda content: base64.b64encode(content).decode(),
@@ -66,6 +67,8 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
 class DataEncode:
     """Encodes content as a string. Input strings are converted to bytes as UTF-8."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
@@ -75,13 +78,29 @@ class DataEncode:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the encoded string."""
-        del context
         if self._as in _BYTE_ENCODERS:
-            text = _BYTE_ENCODERS[self._as](input_bytes(document, self._from))
-            if length := self._line_length:
-                text = "\n".join(text[at : at + length] for at in range(0, len(text), length))
-            return emit_result(document, text)
+            content = input_content(document, self._from)
+            if not isinstance(content, Stored):
+                return emit_result(document, self._encode(content))
+            result = gathered(self._encode_all(chunks_of(content, context)), content, context)
+            return emit_result(document, result if isinstance(result, Stored) else result.decode())
         text = input_text(document, self._from)
         if self._as == "xml" and (invalid := INVALID_XML_CHARACTER.search(text)):
             raise data_error(f"as: XML does not allow the character {invalid[0]!r}", field="as")
         return emit_result(document, html.escape(text))
+
+    def _encode(self, content: bytes) -> str:
+        text = _BYTE_ENCODERS[self._as](content)
+        if length := self._line_length:
+            return "\n".join(text[at : at + length] for at in range(0, len(text), length))
+        return text
+
+    def _encode_all(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
+        """Encode whole lines, or whole groups of base64, and carry the rest over."""
+        unit, rest = (self._line_length // 4 or 1) * 3, b""
+        for chunk in chunks:
+            rest += chunk
+            if (cut := (len(rest) - 1) // unit * unit) > 0:
+                yield self._encode(rest[:cut]).encode() + (b"\n" if self._line_length else b"")
+                rest = rest[cut:]
+        yield self._encode(rest).encode()

@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
-from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
     ERRORS,
@@ -23,6 +23,7 @@ from molecule.steps.data.crypto_keys import (
     encryption_keys,
     run_offloaded,
 )
+from molecule.steps.data.stored_content import input_content, load, size_of, unload
 
 _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
 
@@ -76,16 +77,19 @@ class DataEncrypt:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the plaintext and its associated data."""
-        content = input_bytes(document, self._from)
+        content = input_content(document, self._from)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
-            f"encrypt {len(content)} bytes", {"content": content, "associated": associated}
+            f"encrypt {size_of(content)} bytes", {"content": content, "associated": associated}
         )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return the encrypted content."""
         call.before_send()
-        content, associated = request.body["content"], request.body["associated"].encode()
+        content, associated = (
+            await load(request.body["content"], call),
+            request.body["associated"].encode(),
+        )
 
         def encrypt() -> bytes:
             key = encryption_keys(client)[0]
@@ -93,9 +97,8 @@ class DataEncrypt:
             return nonce + AESGCM(key).encrypt(nonce, content, associated)
 
         ciphertext: Any = await run_offloaded(encrypt, len(content))
-        return Reply(
-            (encode_binary(ciphertext, "base64") if self._as_text else ciphertext,), request.target
-        )
+        result = encode_binary(ciphertext, "base64") if self._as_text else ciphertext
+        return Reply((await unload(result, request.body["content"], call),), request.target)
 
 
 def _derive_nonce(key: bytes, effect: EffectKey, *, content: bytes, associated: bytes) -> bytes:

@@ -9,7 +9,8 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
-from molecule.steps.data.content import FROM, emit_result, input_bytes
+from molecule.steps.data.content import FROM, emit_result
+from molecule.steps.data.stored_content import chunks_of, input_content
 
 _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "md5"}
 
@@ -47,6 +48,8 @@ class DataHash:
     The hash is unkeyed, so it is not suitable for secrets.
     """
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._algorithm = _ALGORITHMS[config.text("as")]
         self._hex = config.text("encoding") == "hex"
@@ -54,9 +57,10 @@ class DataHash:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the hash as a string."""
-        del context
-        content = input_bytes(document, self._from)
-        digest = hashlib.new(self._algorithm, content, usedforsecurity=False).digest()
+        hasher = hashlib.new(self._algorithm, usedforsecurity=False)
+        for chunk in chunks_of(input_content(document, self._from), context):
+            hasher.update(chunk)
+        digest = hasher.digest()
         return emit_result(
             document, digest.hex() if self._hex else base64.b64encode(digest).decode()
         )

@@ -11,7 +11,8 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.content import FROM
+from molecule.steps.data.stored_content import input_content, load, size_of, unload
 
 _ARMOR: Final = Field.boolean(
     "Output an ASCII-armored string. If false, the output is bytes.", default=True
@@ -66,16 +67,17 @@ class _PgpOperation:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the input."""
         del context
-        content = input_bytes(document, self._from)
-        return Request(f"{self._action} {len(content)} bytes", {"content": content})
+        content = input_content(document, self._from)
+        return Request(f"{self._action} {size_of(content)} bytes", {"content": content})
 
     async def perform(self, client: Pgp, request: Request, call: CallContext) -> Reply:
         """Return the result as bytes, or as a string if it is armored or `charset` is set."""
         call.before_send()
-        result: Any = await client.run(self._action, request.body["content"], self._options)
+        content = await load(request.body["content"], call)
+        result: Any = await client.run(self._action, content, self._options)
         if self._charset:
             result = decode_text(result, self._charset)
-        return Reply((result,), request.target)
+        return Reply((await unload(result, request.body["content"], call),), request.target)
 
 
 @operation(

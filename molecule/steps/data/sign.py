@@ -9,7 +9,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
     ERRORS,
@@ -18,6 +18,7 @@ from molecule.steps.data.crypto_keys import (
     encode_binary,
     run_offloaded,
 )
+from molecule.steps.data.stored_content import input_content, load, size_of
 
 
 @operation(
@@ -55,13 +56,13 @@ class DataSign:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the content to sign."""
         del context
-        content = input_bytes(document, self._from)
-        return Request(f"sign {len(content)} bytes", {"content": content})
+        content = input_content(document, self._from)
+        return Request(f"sign {size_of(content)} bytes", {"content": content})
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return the encoded signature."""
         call.before_send()
-        content: bytes = request.body["content"]
+        content: bytes = await load(request.body["content"], call)
 
         def sign() -> bytes:
             if self._is_ed25519:

@@ -12,7 +12,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
     ERRORS,
@@ -21,6 +21,7 @@ from molecule.steps.data.crypto_keys import (
     decode_binary,
     run_offloaded,
 )
+from molecule.steps.data.stored_content import input_content, load, size_of
 
 
 @operation(
@@ -66,16 +67,18 @@ class DataVerify:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the signed content and its signature."""
-        content = input_bytes(document, self._from)
+        content = input_content(document, self._from)
         value = self._signature.value(document, context.names)
         # Treat a missing signature as invalid, so that a catch for `bad_signature` handles it too.
         signature = value if isinstance(value, str) else ""
-        return Request(f"verify {len(content)} bytes", {"content": content, "signature": signature})
+        return Request(
+            f"verify {size_of(content)} bytes", {"content": content, "signature": signature}
+        )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return an empty reply if the signature is valid; otherwise raise `StepError`."""
         call.before_send()
-        content: bytes = request.body["content"]
+        content: bytes = await load(request.body["content"], call)
         try:
             signature = decode_binary(request.body["signature"], self._encoding)
         except ValueError:

@@ -16,6 +16,7 @@ from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.optional_extras import install_hint
 from molecule.steps.data import xslt_pool
 from molecule.steps.data.content import FROM, emit_result, input_bytes, input_value
+from molecule.steps.data.stored_content import loads_stored
 from molecule.steps.transform.script_sandbox import is_on_loop
 
 _COMPILE_MS_MAX: Final = 10_000
@@ -72,6 +73,8 @@ _EXTERNAL_DTD: Final = re.compile(
 class XmlTransform:
     """Runs a stylesheet in a process without files, network or environment variables."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._xslt: str = config.anything("xslt").text
         self._parameters = config.expressions("parameters")
@@ -88,6 +91,7 @@ class XmlTransform:
         except StepError as error:
             raise InvalidConfig(error.message) from None
 
+    @loads_stored
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the stylesheet's output."""
         value = input_value(document, self._from)

@@ -14,6 +14,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.data.content import FROM, input_bytes, input_value
+from molecule.steps.data.stored_content import loads_stored
 
 _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary()
 """One lock per schema, because steps with the same XSD share a compiled schema."""
@@ -55,11 +56,14 @@ _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary(
 class XmlValidate:
     """Passes on valid documents unchanged, and fails invalid ones."""
 
+    uses_parts = True
+
     def __init__(self, config: Config) -> None:
         self._schema: XmlSchema = config.anything("xsd")
         self._lock = _LOCKS.setdefault(self._schema, threading.Lock())
         self._from = config.texts("from")
 
+    @loads_stored
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit a valid document. Raises a `data` error that lists the violations otherwise."""
         del context

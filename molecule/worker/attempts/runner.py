@@ -394,7 +394,9 @@ class ExecutionRunner:
         async with self.running_steps.turn():
             await self.running_steps.begin(item.call, item.step.path)
             began = time.perf_counter_ns()
-            outcomes = await self._services.step_executor.run_step(item)
+            outcomes = await self._services.step_executor.run_step(
+                self._long_lists.with_parts(item)
+            )
             spent_us = (time.perf_counter_ns() - began) // 1_000
             self.running_steps.end(item.call)
         return component_calls.step_event(item, outcomes, at_ms=self._now_ms(), spent_us=spent_us)

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any, TypeVar
 
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.contract import Reply
+from molecule.component.contract import PartStore, Reply
 from molecule.engine.protocol.instructions import (
     BatchWrite,
     Commit,
@@ -17,6 +17,7 @@ from molecule.engine.protocol.instructions import (
     Finish,
     PerformRequest,
     RunBatches,
+    RunStep,
 )
 from molecule.model.document import Document, DocumentRef, Stored, is_batch
 from molecule.model.encoding import long_results
@@ -79,10 +80,8 @@ class LongLists:
         store = self.store
         if isinstance(item, ExpandBatches):
             return await self._in_thread(step_calls.expand, item, store)
-        uploader = ChunkUploader(self._documents, pin_ms=self._pin_ms)
-
-        def keep(content: bytes) -> DocumentRef:
-            return store.wait_for(lambda: uploader.upload(content))
+        parts = self._part_store()
+        item = replace(item, context=replace(item.context, parts=parts))
 
         def exchange_baseline(name: str, content: bytes, parts: Sequence[DocumentRef]) -> bytes:
             # A later owner may have read other rows, so it submits its list under another key.
@@ -91,8 +90,19 @@ class LongLists:
             return store.wait_for(compare)
 
         return await self._in_thread(
-            step_calls.run, item, store, keep, lambda: self._is_closed, exchange_baseline
+            step_calls.run, item, store, parts.keep, lambda: self._is_closed, exchange_baseline
         )
+
+    def with_parts(self, item: RunStep) -> RunStep:
+        """Return the instruction with access to stored content, if its step uses that."""
+        if not getattr(item.step.component, "uses_parts", False):
+            return item
+        parts = self._part_store()
+        return replace(item, contexts=tuple(replace(one, parts=parts) for one in item.contexts))
+
+    def _part_store(self) -> PartStore:
+        store, uploader = self.store, ChunkUploader(self._documents, pin_ms=self._pin_ms)
+        return PartStore(lambda part: store.wait_for(lambda: uploader.upload(part)), store.fetch)
 
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""

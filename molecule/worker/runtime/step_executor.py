@@ -21,6 +21,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PrepareRequests, RunStep
+from molecule.model.document import Stored
 from molecule.worker.runtime import component_calls
 
 _SLICE_DOCUMENTS: Final = 64
@@ -150,6 +151,8 @@ def _was_only_preempted(*, since: resource.struct_rusage) -> bool:
 
 def _is_large(value: Any) -> bool:
     """Return True for a value that may take seconds to process, such as a large file to split."""
+    if type(value) is Stored:
+        return True
     # A plain loop for speed, because this runs for every document.
     for part in value.values() if isinstance(value, dict) else (value,):
         length_max = _LENGTHS_MAX.get(type(part))

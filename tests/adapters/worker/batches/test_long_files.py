@@ -90,7 +90,6 @@ async def test_a_large_file_is_stored_in_parts_and_written(files, tmp_path):
         ([WRITE.replace("bytes", "json")], "`combine` step first"),
         ([combine("format: json, size: 550"), WRITE], "different content at this path"),
         ([combine("format: json"), WRITE.replace("bytes", "json")], "`format: bytes`"),
-        ([combine("format: json"), "{id: z, type: data.compress}"], "needs its input in memory"),
     ],
 )
 async def test_a_file_that_cannot_be_written_names_the_fix(files, tmp_path, steps, message):
