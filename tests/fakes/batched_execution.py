@@ -24,6 +24,9 @@ class BatchedExecution(Execution):
     The result is expanded into documents. A crash loses the batches that no checkpoint refers to.
     """
 
+    _calls = None
+    """The cluster operations, if a subclass is also a `KeyedExecution`."""
+
     def __init__(self, *arguments, batch_rows, **options):
         super().__init__(*arguments, **options)
         self.limits = self.limits.model_copy(update={"batch_rows": batch_rows})
@@ -36,15 +39,16 @@ class BatchedExecution(Execution):
         return replace(super().facts(), batches=True)
 
     def _started(self):
+        started = super()._started()
         self.lists = InMemoryLists(
             self.documents,
-            None,
+            self._calls,
             Spill(),
             pin_ms=self.limits.document_pin_ms,
             result_bytes_max=self.limits.document_bytes_max,
             size=self.limits.batch_size,
         )
-        return super()._started()
+        return started
 
     def _event(self, item):
         if not isinstance(item, RunBatches | ExpandBatches):

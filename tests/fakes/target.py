@@ -36,6 +36,8 @@ class Target:
 
     received: list[tuple[str, bytes]] = field(default_factory=list)
     reads: int = 0
+    rows: list[Any] = field(default_factory=list)
+    """The values that `target.source` reads."""
     failures: dict[str, list[tuple[ErrorClass, bool]]] = field(default_factory=dict)
     """Planned failures by step path, one per call: the error class and whether the effect
     happened.
@@ -206,6 +208,13 @@ class ReadRows(Read):
         return Reply(tuple(request.body))
 
 
+@operation("target.source", Spec(summary="Read the target's rows.", effect=None, errors="None."))
+class Source(Read):
+    async def perform(self, client: Target, request: Request, call: CallContext) -> Reply:
+        call.before_send()
+        return Reply(tuple(client.rows))
+
+
 @operation("target.upsert", _SPEC)
 class Upsert(SendOperation):
     """Writes several documents with one request, and refuses those with a field `refused`."""
@@ -248,6 +257,6 @@ class Never:
 def registry() -> Registry:
     """Return a registry with the built-in steps and the fake target's operations."""
     found = discover(("molecule.steps",), extensions=False)
-    for component in (Tell, Put, Ask, Read, Find, ReadRows, Upsert, Insert, Never):
+    for component in (Tell, Put, Ask, Read, Find, ReadRows, Source, Upsert, Insert, Never):
         found.add(component)
     return found

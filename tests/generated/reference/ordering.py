@@ -1,0 +1,50 @@
+"""The order in which documents leave a step that only some of them entered."""
+
+
+def nested_lists(step):
+    """Return the lists of steps directly inside a step."""
+    names = ("then", "else", "default", "rejected", "steps", "body", "finally")
+    paths = [*step.get("paths", {}).values(), *step.get("catch", ())]
+    return [
+        *(path["steps"] if isinstance(path, dict) else path for path in paths),
+        *(step[name] for name in names if isinstance(step.get(name), list)),
+    ]
+
+
+def all_steps(steps):
+    for step in steps:
+        yield step
+        for nested in nested_lists(step):
+            yield from all_steps(nested)
+
+
+def ends_sorted(steps):
+    """Return whether a `sort` is the last step, so that its order outlasts the block."""
+    last = next((step for step in reversed(steps) if step["type"] != "return"), {})
+    return last.get("type") == "sort" or any(map(ends_sorted, nested_lists(last)))
+
+
+def _position(inputs, row):
+    return next(at for at, one in enumerate(inputs) if row.descends_from(one.path))
+
+
+def in_input_order(inputs, rows):
+    return sorted(rows, key=lambda row: _position(inputs, row))
+
+
+def interleaved(inputs, bypassing, produced):
+    """Put each bypassing document before the first output of a later input."""
+    waiting, rows = list(bypassing), []
+    for row in produced:
+        while waiting and _position(inputs, waiting[0]) < _position(inputs, row):
+            rows.append(waiting.pop(0))
+        rows.append(row)
+    return rows + waiting
+
+
+def merged(inputs, first, second):
+    """Merge two lists in input order, except that a sorted one stays sorted."""
+    for own, other in ((second, first), (first, second)):
+        if in_input_order(inputs, own) != own:
+            return interleaved(inputs, in_input_order(inputs, other), own)
+    return in_input_order(inputs, first + second)

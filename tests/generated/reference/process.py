@@ -1,0 +1,261 @@
+"""Run the steps of a process, one after another, each on its whole list."""
+
+from dataclasses import replace
+
+from tests.generated.reference.errors import Block, Context, Outcome, StepFailed
+from tests.generated.reference.expressions import BadRow, Row, Unspecified, evaluate
+from tests.generated.reference.ordering import (
+    all_steps,
+    ends_sorted,
+    in_input_order,
+    interleaved,
+    merged,
+)
+from tests.generated.reference.steps import MERGING, PER_LIST, PER_ROW
+
+
+def expected_outcome(steps, values):
+    """Return the outcome of a process for these input values. Raises `Unspecified`."""
+    context = Context(Outcome(), {"total": 0, "cache": ()}, [])
+    try:
+        rows = _run(steps, [Row((at,), value) for at, value in enumerate(values)], context)
+    except StepFailed:
+        context.outcome.state = "FAILED"
+    if context.outcome.state == "COMPLETED":
+        context.outcome.result = [row.value for row in rows]
+    return context.outcome
+
+
+def _run(steps, rows, context):
+    for step in steps:
+        if any(one["type"] in MERGING for one in all_steps([step])):
+            for block in context.blocks:
+                block.has_merged = True
+        rows = [row for row in rows if not context.has_failed(row)]
+        rows = rows and _KINDS[step["type"]](step, rows, context)
+    return [row for row in rows if not context.has_failed(row)]
+
+
+def _for_chosen(step, rows, context, handle):
+    """Apply `when`, `handle` and `on_error` to each document, and return those that continue."""
+    outputs = []
+    for row in rows:
+        if context.has_failed(row):
+            if step["type"].startswith(("variable", "cache")):
+                raise Unspecified
+            continue
+        try:
+            is_chosen = "when" not in step or evaluate(step["when"], row, context)
+            outputs += handle(row) if is_chosen else [row]
+        except BadRow as error:
+            outputs += context.reject(step, row, StepFailed(step["id"], error.code))
+    return outputs
+
+
+def _divide(step, rows, context):
+    """Return the documents that enter a step, and those that bypass it."""
+    chosen = []
+    return chosen, _for_chosen(step, rows, context, lambda row: chosen.append(row) or [])
+
+
+def _result(rows):
+    values = [row.value for row in rows]
+    return values[0] if len(values) == 1 else values or None
+
+
+def _result_for(row, outputs):
+    return _result([one for one in outputs if one.descends_from(row.path)])
+
+
+def _per_row(step, rows, context):
+    def handle(row):
+        outputs = PER_ROW[step["type"]](step, row, context)
+        match step.get("output"):
+            case {"into": name}:
+                return [row.with_fields({name: _result(outputs)})]
+            case {"property": name}:
+                return [row.with_properties({name: _result(outputs)})]
+            case "keep":
+                return [row]
+        return outputs
+
+    before = {name: context.variable(name) for name in ("total", "cache")}
+    try:
+        return _for_chosen(step, rows, context, handle)
+    except StepFailed:
+        context.shared.update(before)
+        raise
+
+
+def _per_list(step, rows, context):
+    chosen, bypassing = _divide(step, rows, context)
+    try:
+        return interleaved(
+            rows, bypassing, chosen and PER_LIST[step["type"]](step, chosen, context)
+        )
+    except BadRow as error:
+        failure = StepFailed(step["id"], error.code)
+    continuing = [one for row in chosen for one in context.reject(step, row, failure)]
+    return in_input_order(rows, bypassing + continuing)
+
+
+def _return(step, rows, context):
+    return _for_chosen(step, rows, context, lambda row: context.returned.append(row) or [])
+
+
+def _path_of(step, row, context):
+    if step["type"] == "decision":
+        return "then" if evaluate(step["if"], row, context) else "else"
+    if step["type"] == "route":
+        paths = step["paths"].items()
+        return next((name for name, one in paths if evaluate(one["if"], row, context)), "default")
+    if isinstance(row["n"], int):
+        return None
+    if "rejected" not in step:
+        raise BadRow
+    return "rejected"
+
+
+def _routing(step, rows, context):
+    paths = {name: path["steps"] for name, path in step.get("paths", {}).items()}
+    paths |= {name: step[name] for name in ("then", "else", "default", "rejected") if name in step}
+    routed = {name: [] for name in paths}
+
+    def route(row):
+        name = _path_of(step, row, context)
+        if name not in paths:
+            return [row]
+        routed[name].append(
+            row.with_properties({"error": step["id"]}) if name == "rejected" else row
+        )
+        return []
+
+    outputs = _for_chosen(step, rows, context, route)
+    block = Block(step, rows, context.on_error(step))
+    entered = [*outputs, *(row for some in routed.values() for row in some)]
+    block.lost = {row.path for row in rows} - {row.path for row in entered}
+    try:
+        for name, steps in paths.items():
+            produced = _run(steps, routed[name], context.inside(block))
+            if name != "rejected":
+                produced = produced if ends_sorted(steps) else in_input_order(rows, produced)
+                outputs = interleaved(rows, outputs, produced)
+    except StepFailed as failure:
+        return _fail_block(block, failure, context)
+    return outputs
+
+
+def _remaining(block):
+    return [row for row in block.inputs if row.path not in block.lost]
+
+
+def _fail_block(block, failure, context):
+    if block.is_concurrent:
+        raise Unspecified
+    if block.on_error == "fail":
+        raise failure
+    return [one for row in _remaining(block) for one in context.reject(block.step, row, failure)]
+
+
+def _block(step, rows, context):
+    chosen, bypassing = _divide(step, rows, context)
+    block = Block(step, chosen, context.on_error(step))
+    try:
+        outputs = chosen and _BLOCKS[step["type"]](step, block, context.inside(block))
+    except StepFailed as failure:
+        return in_input_order(rows, bypassing + _fail_block(block, failure, context))
+    for row in _remaining(block):
+        if row.path in block.uncaught:
+            outputs = merged(rows, outputs, context.reject(step, row, block.uncaught[row.path]))
+    return merged(rows, bypassing, outputs)
+
+
+def _foreach(step, block, context):
+    size, context = step.get("size", 1), replace(context, default_on_error="fail_document")
+    outputs = []
+    for at in range(0, len(block.inputs), size):
+        outputs += _run(step["steps"], block.inputs[at : at + size], context)
+    return outputs if step.get("pass_output", True) else []
+
+
+def _branch(step, block, context):
+    outputs = {
+        name: _run(steps, block.inputs if block.is_concurrent else _remaining(block), context)
+        for name, steps in step["paths"].items()
+    }
+    rows = _remaining(block)
+    if "take" in step:
+        taken = [row for row in outputs[step["take"]] if block.input_of(row) not in block.lost]
+        return taken if ends_sorted(step["paths"][step["take"]]) else in_input_order(rows, taken)
+    if "into" not in step:
+        return rows
+    return [
+        row.with_fields({step["into"]: {n: _result_for(row, some) for n, some in outputs.items()}})
+        for row in rows
+    ]
+
+
+def _call(step, block, context):
+    context = replace(context, returned=[], default_on_error="fail")
+    outputs = _run(step["steps"], block.inputs, context)
+    outputs = merged(block.inputs, context.returned, outputs)
+    if "into" not in step:
+        return _without_lost(block, outputs)
+    return [row.with_fields({step["into"]: _result_for(row, outputs)}) for row in _remaining(block)]
+
+
+def _repeat(step, block, context):
+    for iteration in range(1, step["max"] + 1):
+        outputs = _run(step["steps"], _remaining(block), context)
+        if not _remaining(block) or (outputs and iteration == step["max"]):
+            return outputs
+    raise Unspecified
+
+
+def _without_lost(block, rows):
+    return [row for row in rows if block.input_of(row) not in block.lost]
+
+
+def _stage(block, steps, rows, context):
+    """Run the body or a catch. If a whole step fails, so do all documents of the stage."""
+    try:
+        return _run(steps, rows, context)
+    except StepFailed as failure:
+        if not block.handles(failure) and "finally" not in block.step:
+            raise
+        for row in rows:
+            block.failed.setdefault(row.path, failure)
+        return []
+
+
+def _try(step, block, context):
+    in_body = replace(context, default_on_error="fail") if "catch" in step else context
+    outputs = _stage(block, step["body"], block.inputs, in_body)
+    block.stage = "catch"
+    block.uncaught = {path: why for path, why in block.caught.items() if not block.catch_for(why)}
+    for catch in step.get("catch", ()):
+        paths = [path for path, why in block.caught.items() if block.catch_for(why) is catch]
+        rows = [row for row in _remaining(block) if row.path in paths]
+        outputs = merged(block.inputs, outputs, _stage(block, catch["steps"], rows, context))
+    block.stage = "finally"
+    has_failed = block.uncaught and not step.get("each")
+    _run(step.get("finally", ()), _remaining(block) if has_failed else block.inputs, context)
+    return _without_lost(block, outputs)
+
+
+_BLOCKS = {
+    "foreach": _foreach,
+    "branch": _branch,
+    "parallel": _branch,
+    "call": _call,
+    "repeat": _repeat,
+    "try": _try,
+    "guard": _try,
+}
+_KINDS = {
+    **dict.fromkeys(PER_ROW, _per_row),
+    **dict.fromkeys(PER_LIST, _per_list),
+    **dict.fromkeys(("decision", "route", "validate"), _routing),
+    **dict.fromkeys(_BLOCKS, _block),
+    "return": _return,
+}
