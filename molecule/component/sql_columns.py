@@ -56,16 +56,6 @@ class Column:
         return [None if value is None else self.convert(value) for value in values]
 
 
-def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -> list[Column]:
-    """Return the declared columns, then inferred ones for other fields in order of appearance."""
-    kinds: dict[str, set[str]] = {}
-    for row in rows:
-        for name, value in row.items():
-            if name not in declared:
-                kinds.setdefault(name, set()).add(_kind(value))
-    return columns_of_types(kinds, declared)
-
-
 def types_of(values: Sequence[Any]) -> set[str]:
     """Return the types of the values, for `columns_of_types`."""
     classes = set(map(type, values))

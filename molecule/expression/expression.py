@@ -150,7 +150,10 @@ class Expression:
 
         Non-empty strings, integers and booleans are accepted. Any other result is a data error.
         """
-        value = self.value(document, names)
+        return self.as_text(self.value(document, names))
+
+    def as_text(self, value: Any) -> str:
+        """Convert a result of this expression to a key, as `text` does."""
         if isinstance(value, str) and value:
             return str(value)  # An `ExactNumber` becomes a plain string.
         if isinstance(value, bool):

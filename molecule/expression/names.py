@@ -61,6 +61,8 @@ class Names:
     now_ms: int = 0
     seed: int = 0
     shared: SharedState | None = None
+    parent_types: Mapping[str, str] | None = None
+    """The field types of `parent`, which expressions do not see."""
 
     @property
     def state(self) -> SharedState:

@@ -9,12 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.model.field_types import (
-    NO_TYPES,
-    FieldTypes,
-    nest,
-    shared_type,
-)
+from molecule.model.field_types import NO_TYPES, FieldTypes, merged_types, nest, shared_type
 from molecule.model.naming.ids import Digest, DocumentId
 from molecule.model.type_inheritance import inherited_types
 
@@ -144,9 +139,9 @@ class Document:
 
     def with_fields(self, fields: dict[str, Any], types: FieldTypes) -> "Document":
         """Return a copy in which these fields, with these types, are added or replaced."""
-        kept = {name: declared for name, declared in self.types.items() if name not in fields}
-        added = {name: declared for name, declared in types.items() if declared}
-        return self.with_value({**(self.fields or {}), **fields}, kept | added)
+        return self.with_value(
+            {**(self.fields or {}), **fields}, merged_types(self.types, fields, types)
+        )
 
     @property
     def fields(self) -> dict[str, Any] | None:

@@ -125,6 +125,14 @@ def unnest(declared: str) -> FieldTypes:
     return orjson.loads(declared) if declared.startswith("{") else NO_TYPES
 
 
+def merged_types(types: FieldTypes, fields: Collection[str], added: FieldTypes) -> FieldTypes:
+    """Return an object's types after `fields`, with the types `added`, were written to it."""
+    if not types and not added:
+        return NO_TYPES
+    kept = {name: declared for name, declared in types.items() if name not in fields}
+    return kept | {name: added[name] for name in fields if added.get(name)}
+
+
 def widest(types: Collection[str]) -> str:
     """Return a type that holds the values of all these distinct types, or "" if there is none."""
     if len(types) <= 1:

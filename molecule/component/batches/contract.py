@@ -5,7 +5,7 @@ Invariant: these methods give the same documents and errors as the component's o
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import Any, Final, NoReturn, Protocol, runtime_checkable
 
 from molecule.component.batches.list_builder import Spilled
 from molecule.component.contract import CallContext, Reply, StepContext
@@ -41,7 +41,7 @@ def _fail_list(_document: Document, error: StepError) -> None:
     raise error
 
 
-def _needs_cluster(*_arguments: object) -> bytes:
+def _needs_cluster(*_arguments: object) -> NoReturn:
     raise StepError("this list has no access to a cluster", error_class=ErrorClass.PERMANENT)
 
 
@@ -56,7 +56,7 @@ class LongList:
     """
     context: Callable[[Rows], StepContext]
     spill: Callable[[bytes], Spilled]
-    keep: Callable[[bytes], DocumentRef]
+    keep: Callable[[bytes], DocumentRef] = _needs_cluster
     """Stores one part of a `Stored` value in the cluster."""
     is_cancelled: Callable[[], bool] = lambda: False
     """Returns whether the attempt has ended. Any thread may call it."""
@@ -66,6 +66,12 @@ class LongList:
     """Like `CallContext.exchange_baseline`, for content that refers to the given parts."""
     reject: Callable[[Document, StepError], None] = _fail_list
     """Like `StepContext.reject`. A document that is rejected repeatedly counts once."""
+    is_in_memory: bool = False
+    """Whether the output is held in memory, so that the step must limit its length."""
+
+    def row_bytes(self, rows: Rows) -> int:
+        """Return the mean size that counts against a step's memory if it keeps these rows."""
+        return 0 if self.is_in_memory else rows.size_bytes // len(rows)
 
 
 @runtime_checkable

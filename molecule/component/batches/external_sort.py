@@ -3,6 +3,7 @@
 List steps group, join and restore the input order with this one primitive.
 """
 
+import sys
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -16,6 +17,7 @@ from molecule.expression.expression import NOTHING
 from molecule.model.encoding import payload
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import unnest
 
 Record = tuple[Any, ...]
 
@@ -89,9 +91,9 @@ class ExternalSort:
     def documents(self) -> Iterator[Rows]:
         """Yield the sorted documents of records that end as those of `document_fields` do."""
         for part in self.parts():
-            *_, ids, media_types, properties, values = zip(*part, strict=True)
-            rows = Rows.of_values(list(values)).with_ids(ids)
-            yield _with_metadata(rows, media_types, properties)
+            *_, ids, media_types, properties, types, values = zip(*part, strict=True)
+            rows = Rows(len(part)).with_typed_values(list(values), list(map(unnest, types)))
+            yield _with_metadata(rows.with_ids(ids), media_types, properties)
 
     def _spill_records(self) -> None:
         records, self._records = self._records, []
@@ -113,9 +115,12 @@ class ExternalSort:
 
 
 def document_fields(rows: Rows) -> tuple[list[Any], ...]:
-    """Return the ids, media types, properties and values of rows that share their properties."""
-    count = len(rows)
-    return rows.document_ids(), [rows.media_type] * count, [rows.properties] * count, rows.values()
+    """Return the ids, media types, properties, nested field types and values of rows."""
+    own = rows.own.values if rows.own else [(rows.media_type, rows.properties)] * len(rows)
+    whole = rows.as_column()
+    # A spilled block stores identical items once.
+    types = list(map(sys.intern, whole.value_types()))
+    return rows.document_ids(), [at[0] for at in own], [at[1] for at in own], types, whole.values
 
 
 def _with_metadata(rows: Rows, media_types: Record, properties: Record) -> Rows:

@@ -9,10 +9,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
+from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 
 SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
@@ -31,8 +28,11 @@ class Spilled(Protocol):
         ...
 
 
-class _InMemory(bytes):
+class InMemory(bytes):
+    """Temporary data that is never spilled."""
+
     def read(self) -> bytes:
+        """Return the bytes."""
         return bytes(self)
 
 
@@ -52,7 +52,7 @@ class ListBuilder:
         on_progress: Callable[[int, float], None] = lambda *_: None,
         *,
         keeps_types: bool = False,
-        spill: Callable[[bytes], Spilled] = _InMemory,
+        spill: Callable[[bytes], Spilled] = InMemory,
         size: BatchSize = DEFAULT_BATCH_SIZE,
     ) -> None:
         self.size = size

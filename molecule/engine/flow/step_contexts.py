@@ -32,6 +32,7 @@ from molecule.expression.names import NOT_KEPT, NULL, Names, error_in
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.field_types import NO_TYPES
 from molecule.model.naming.ids import DocumentId, EffectKey
 
 ERROR_PROPERTY: Final = "error"
@@ -79,6 +80,7 @@ class NameResolver:
         self._parent_id = ""
         """The parent id of the last document; `_parent_value` caches the matching `$parent`."""
         self._parent_value: object = None
+        self._parent_types = NO_TYPES
 
     def names(self, document: Document | None) -> Names:
         """Return the variables that expressions see for a document, or for a whole list if None."""
@@ -99,6 +101,7 @@ class NameResolver:
             now_ms=self._facts.submitted_at_ms,
             seed=self._facts.seed,
             shared=self._shared,
+            parent_types=(self._parent_types or None) if parent is not None else None,
         )
         return resolved
 
@@ -121,11 +124,13 @@ class NameResolver:
 
     def _value_of(self, above: DocumentId) -> object:
         if (original := self._original_parents.get(above)) is not None:
+            self._parent_types = original.types
             return original.value
         for name in lineage(above) if self._parents else ():
             for lookup in self._parents:
                 parent = lookup(name)
                 if parent is not None:
+                    self._parent_types = parent.types
                     return parent.value
         # Not every dead letter has its parent; see `dead_letter_parents.py`.
         return NOT_KEPT if self._is_redrive else None

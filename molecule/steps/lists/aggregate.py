@@ -293,7 +293,7 @@ class Aggregate:
                 if earliest is None or first[_POSITION] < earliest[0]:
                     earliest = first[_POSITION], error
                 continue
-            record = (first[_POSITION], first[_ID], _JSON, first[_PROPERTIES], value)
+            record = (first[_POSITION], first[_ID], _JSON, first[_PROPERTIES], "", value)
             output.add((record,), record_bytes * (group.count if self._keeps_operands else 1))
         if earliest is not None:
             raise earliest[1]

@@ -1,17 +1,16 @@
 """The `distinct` step: remove duplicates within the list."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.mapping import evaluate_keys
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 
 
@@ -33,31 +32,24 @@ from molecule.model.encoding.row_batches import Rows
         ),
     ),
 )
-class Distinct:
+class Distinct(BatchListStep):
     """Preserves the list's order. Keys compare as strings, so 7 is a duplicate of "7"."""
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._key = config.expression("key")
-
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit the first document with each key."""
-        first: dict[str, Document] = {}
-        for index, document in enumerate(documents):
-            first.setdefault(self._key.text(document, context.names_of(index)), document)
-        return [Emit(None, document) for document in first.values()]
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Find the positions of the duplicates by sorting the keys, and then filter the list."""
         keys, duplicates, start = ExternalSort(source.spill), ExternalSort(source.spill), 0
         for rows in source.batches():
-            texts = evaluate_keys(self._key, rows, source.context(rows).names)
+            texts, errors = keys_and_errors(self._key, rows, source.context(rows).names)
+            reject_rows(source, rows, errors)
             positions = range(start, start + len(rows))
             keys.add(zip(texts, positions, strict=True), sum(map(len, texts)) // len(rows))
             start += len(rows)
-        for _, records in groupby(keys, itemgetter(0)):
-            next(records)
+        for key, records in groupby(keys, itemgetter(0)):
+            if key:  # The rejected rows have no key, and are all left out.
+                next(records)
             for _, position in records:  # noqa: B031 - continues after the first record
                 duplicates.add(((position,),), 0)
         remaining, start = map(itemgetter(0), duplicates), 0

@@ -1,7 +1,6 @@
 """The `join` step: enrich documents from table rows or from other documents in the list."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
@@ -9,9 +8,11 @@ from typing import Any, Final
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.mapping import evaluate_column
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import evaluate_column, names_for
+from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext, Table
+from molecule.component.contract import StepContext, Table
 from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
@@ -21,11 +22,14 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
+from molecule.model.field_types import shared_type, unnest
 
 _MATCHES_DEFAULT: Final = 100_000
 _MATCHES_MAX: Final = 1_000_000_000
 _OTHER, _DOCUMENT = range(2)
 """The sides of a join, in the order in which the records of a key are sorted."""
+_Match = tuple[str, Any]
+"""The nested field types and the value of a matching row or document."""
 
 
 @step(
@@ -106,14 +110,12 @@ _OTHER, _DOCUMENT = range(2)
         ),
     ),
 )
-class Join:
+class Join(BatchListStep):
     """Joins documents in list order, with matches in the order of the table or list.
 
     With `rows: each`, every output gets a child id of its source document, even if there is only
     one match. A match therefore keeps its effect keys when another match is added after it.
     """
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._by = config.expression("by")
@@ -135,67 +137,36 @@ class Join:
         if self._keeps_others and self._others is None:
             raise InvalidConfig("unmatched_others: keep needs others; it does not apply to a table")
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit the joined documents."""
-        other_indexes: list[int] = []
-        if self._others is None:
-            indexes: Iterable[int] = range(len(documents))
-            matches = self._table_index(context)
-        else:
-            names = context.names_of
-            others = self._others
-            is_other = [others.is_true(item, names(at)) for at, item in enumerate(documents)]
-            indexes = [at for at, other in enumerate(is_other) if not other]
-            other_indexes = [at for at, other in enumerate(is_other) if other]
-            matches = _index_by_key(
-                self._on or self._by,
-                (
-                    _Match(documents[at].value, documents[at].properties, names(at))
-                    for at in other_indexes
-                ),
-            )
-        limit, count = self._max or max(_MATCHES_DEFAULT, len(documents)), 0
-        keys: set[str | None] = set()
-        emitted: list[Emit] = []
-        for index in indexes:
-            document, names_here = documents[index], context.names_of(index)
-            key = _evaluate_key(self._by, document.value, document.properties, names_here)
-            rows = matches.get(key, []) if key is not None else []
-            count += len(rows)
-            _check_count(count, limit)
-            keys.add(key)
-            joined = self._join_document(document, key, rows, names_here)
-            emitted.extend(Emit(None, item) for item in joined)
-        for index in other_indexes if self._keeps_others else ():
-            other, on = documents[index], self._on or self._by
-            key = _evaluate_key(on, other.value, other.properties, context.names_of(index))
-            if key is None or key not in keys:
-                emitted.append(Emit(None, other))
-        return emitted
-
     def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
         """Join the documents in order, after finding their matches if those are in the list."""
         unmatched = ExternalSort(source.spill)
         table: dict[str, list[Any]] | None = None
         in_order = iter(self._match_others(source, self._others, unmatched) if self._others else ())
+        default = max(_MATCHES_DEFAULT, source.count) if source.is_in_memory else None
         count = 0
         for batch in source.batches():
             context = source.context(batch)
             if self._others is not None:
-                is_other = _condition(self._others, batch, context.names)
-                batch = batch.where([not other for other in is_other])  # noqa: PLW2901
+                _, batch, _ = _sides(self._others, batch, context.names)  # noqa: PLW2901
             elif table is None:
                 table = self._table_index(context)
             keys, errors = _keys(self._by, batch, context.names)
             for index, (document, key) in enumerate(zip(batch.documents(), keys, strict=True)):
                 if index in errors:
-                    raise errors[index]
-                rows: list[Any] = []
+                    source.reject(document, errors[index])
+                    continue
+                rows: list[_Match] = []
                 if key is not None:
                     rows = next(in_order)[1] if table is None else table.get(key, [])
                 count += len(rows)
-                _check_count(count, self._max)
-                yield from self._join_document(document, key, rows, context.names)
+                _check_count(count, self._max or default)
+                names = names_for(document, batch, context.names)
+                try:
+                    joined = list(self._join_document(document, key, rows, names))
+                except StepError as error:
+                    source.reject(document, error)
+                else:
+                    yield from joined
         yield from unmatched.documents()
 
     def _match_others(
@@ -210,7 +181,7 @@ class Join:
             values: list[Any] | None = None
             for record in records:
                 if record[1] == _DOCUMENT:
-                    values = [other[-1] for other in others] if values is None else values
+                    values = [other[-2:] for other in others] if values is None else values
                     matches.add(((record[2], values),), other_bytes * len(values))
                 elif not key:
                     unmatched.add((record[2:],), other_bytes)
@@ -229,31 +200,28 @@ class Join:
 
     def _sort_by_key(self, source: LongList, selects: Expression) -> tuple[ExternalSort, int]:
         """Return a record for each document of both sides, and the mean size of the others."""
-        records, error = ExternalSort(source.spill), None
+        records = ExternalSort(source.spill)
         position = other_count = other_bytes = 0
         for rows in source.batches():
-            names, row_bytes = source.context(rows).names, rows.size_bytes // len(rows)
-            is_other = _condition(selects, rows, names)
-            others = rows.where(is_other)
+            names, row_bytes = source.context(rows).names, source.row_bytes(rows)
+            others, documents, errors = _sides(selects, rows, names)
+            reject_rows(source, rows, errors)
             keys, errors = _keys(self._on or self._by, others, names)
-            if errors and error is None:
-                error = errors[min(errors)]  # An error of `others` takes precedence.
+            reject_rows(source, others, errors)
             fields = zip(keys, *external_sort.document_fields(others), strict=True)
             records.add(
                 (
                     (key or "", _OTHER, at, *document)
                     for at, (key, *document) in enumerate(fields, other_count)
-                    if key or self._keeps_others
+                    if key or (self._keeps_others and at - other_count not in errors)
                 ),
                 row_bytes,
             )
             other_count += len(others)
             other_bytes += len(others) * row_bytes
-            keys, _ = _keys(self._by, rows.where([not other for other in is_other]), names)
+            keys, _ = _keys(self._by, documents, names)
             records.add(((key, _DOCUMENT, at) for at, key in enumerate(keys, position) if key), 0)
             position += len(keys)
-        if error is not None:
-            raise error
         return records, other_bytes // max(other_count, 1)
 
     def _table_index(self, context: StepContext) -> dict[str, list[Any]]:
@@ -263,17 +231,16 @@ class Join:
         if self._index_cache is not None and self._index_cache[0] is table:
             return self._index_cache[1]
         if on is None:
-            matches = {key: [row] for key, row in table.rows.items()}
+            matches = {key: [("", row)] for key, row in table.rows.items()}
         else:
-            rows = table.rows.values()
-            matches = _index_by_key(on, (_Match(row, {}, context.names) for row in rows))
+            matches = _index_by_key(on, table, context.names)
         # Do not cache if `on` may call a function: any function, even a user's, can read the time.
         if on is None or "$" not in on.source:
             self._index_cache = table, matches
         return matches
 
     def _join_document(
-        self, document: Document, key: str | None, rows: list[Any], names: Names
+        self, document: Document, key: str | None, rows: list[_Match], names: Names
     ) -> Iterator[Document]:
         if not rows:
             if self._missing == "fail":
@@ -294,35 +261,29 @@ class Join:
             raise data_error(message, field="rows")
         if self._rows == "each":
             for at, row in enumerate(rows):
-                yield document.child(at, self._merged_fields(document, row, names))
+                merged = self._merged(document, row, names)
+                yield document.child(at, merged.value, merged.types)
+        elif self._rows == "all":
+            types, values = zip(*rows, strict=True)
+            yield self._merged(document, (shared_type(types, values), list(values)), names)
         else:
-            matched = rows if self._rows == "all" else rows[0]
-            yield document.with_value(self._merged_fields(document, matched, names))
+            yield self._merged(document, rows[0], names)
 
-    def _merged_fields(self, document: Document, matched: Any, names: Names) -> dict[str, Any]:
-        fields = document.fields
-        if fields is None:
+    def _merged(self, document: Document, match: _Match, names: Names) -> Document:
+        if document.fields is None:
             raise data_error(
                 "set: cannot write fields, because the document is not an object", field="set"
             )
-        return {**fields, **self._set.of(matched, document.properties, names)}
+        matched = document.with_value(match[1], unnest(match[0]))
+        fields = self._set.values(matched, names)
+        return document.with_fields(fields, mapped_types(self._set, matched, fields, names))
 
 
-@dataclass(frozen=True, slots=True)
-class _Match:
-    """A candidate for the join, with the context in which its expressions are evaluated."""
-
-    value: Any
-    properties: Mapping[str, Any]
-    names: Names
-
-
-def _index_by_key(on: Expression, candidates: Iterable[_Match]) -> dict[str, list[Any]]:
-    matches: dict[str, list[Any]] = {}
-    for item in candidates:
-        key = _evaluate_key(on, item.value, item.properties, item.names)
-        if key is not None:
-            matches.setdefault(key, []).append(item.value)
+def _index_by_key(on: Expression, table: Table, names: Names) -> dict[str, list[_Match]]:
+    matches: dict[str, list[_Match]] = {}
+    for row in table.rows.values():
+        if (key := _as_key(on, on.of(row, {}, names))) is not None:
+            matches.setdefault(key, []).append(("", row))
     return matches
 
 
@@ -332,11 +293,13 @@ def _check_count(count: int, limit: int | None) -> None:
         raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
 
 
-def _condition(expression: Expression, rows: Rows, names: Names) -> list[bool]:
-    holds = expression.condition_over(rows, rows.properties, names)
-    if holds.errors:
-        raise holds.errors[min(holds.errors)]
-    return holds.values
+def _sides(
+    selects: Expression, rows: Rows, names: Names
+) -> tuple[Rows, Rows, dict[int, StepError]]:
+    """Return the rows that `others` selects, those that it does not, and the errors by row."""
+    holds = selects.condition_over(rows, rows.properties, names)
+    others, rest = (rows.where([value is side for value in holds.values]) for side in (True, False))
+    return others, rest, holds.errors
 
 
 def _keys(
@@ -355,12 +318,6 @@ def _keys(
             keys.append(None)
             errors[index] = error
     return keys, errors
-
-
-def _evaluate_key(
-    expression: Expression, value: Any, properties: Mapping[str, Any], names: Names
-) -> str | None:
-    return _as_key(expression, expression.of(value, properties, names))
 
 
 def _as_key(expression: Expression, key: Any) -> str | None:

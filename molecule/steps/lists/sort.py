@@ -1,25 +1,31 @@
 """The `sort` step: sort the list of documents."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
+from itertools import compress
 from typing import Any, Final
 
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort, document_fields
+from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import evaluate_column
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
-from molecule.model.document import Document
+from molecule.model.encoding.columns import Kind
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
+_KINDS: Final[dict[type, str]] = {str: "text", bool: "boolean"} | dict.fromkeys(
+    (int, float, ExactNumber), "number"
+)
+_COLUMN_KINDS: Final = {Kind.TEXT: "text", Kind.INTEGER: "number"}
 _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
 """Reverses the order of the bytes that occur in UTF-8, and leaves 0xFF free to end a string."""
 
@@ -67,81 +73,80 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
         ),
     ),
 )
-class Sort:
+class Sort(BatchListStep):
     """Reorders documents without changing them."""
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")
         self.keep_order = config.boolean("keep_order") if config.has("keep_order") else None
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit all documents in sorted order."""
-        indexes = list(range(len(documents)))
-        # The sort is stable, so sorting by the last key first gives earlier keys precedence.
-        for key in reversed(self._keys):
-            sort_values = _sort_values(key, documents, context)
-            missing = [index for index in indexes if index not in sort_values]
-            present = [index for index in indexes if index in sort_values]
-            present.sort(key=sort_values.__getitem__, reverse=key.descending)
-            indexes = [*present, *missing]
-        return [Emit(None, documents[index]) for index in indexes]
-
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Sort by all keys at once, with each converted so that it sorts in ascending order."""
-        readers = [_KeyReader(key) for key in self._keys]
+        readers = [_KeyReader(key, source) for key in self._keys]
         records, position = ExternalSort(source.spill), 0
-        errors: dict[int, StepError] = {}
         for rows in source.batches():
             columns: list[Sequence[Any]] = []
-            # As in `process_list`, the error of a later key takes precedence.
-            for index in range(max(errors, default=-1) + 1, len(readers)):
-                try:
-                    columns += readers[index].ascending(rows, source.context(rows).names)
-                except StepError as error:
-                    errors[index] = error
-            if not errors:
-                columns += [range(position, position + len(rows)), *document_fields(rows)]
-                records.add(zip(*columns, strict=True), rows.size_bytes // len(rows))
-                position += len(rows)
-        if errors:
-            raise errors[max(errors)]
+            errors: dict[int, StepError] = {}
+            for reader in readers:
+                values, failed = reader.ascending(rows, source.context(rows).names)
+                columns += [[value is None for value in values], values]
+                errors = failed | errors
+            reject_rows(source, rows, errors)
+            columns += [range(position, position + len(rows)), *document_fields(rows)]
+            is_valid = (index not in errors for index in range(len(rows)))
+            records.add(compress(zip(*columns, strict=True), is_valid), source.row_bytes(rows))
+            position += len(rows)
         return records.documents()
 
 
 class _KeyReader:
-    """Converts the values of one sort key, and checks that all have the same type."""
+    """Converts the values of one sort key. Without `as`, they must be of the most frequent kind."""
 
-    def __init__(self, key: SortKey) -> None:
+    def __init__(self, key: SortKey, source: LongList) -> None:
         self._key = key
-        self._first: tuple[str, Any] | None = None
+        self._kind, self._example = (key.kind, None) if key.kind else _usual_kind(key, source)
 
-    def comparable(self, value: Any, document_id: str) -> Any:
-        """Return the next value in comparable form, or None if it is null or missing."""
+    def ascending(self, rows: Rows, names: Names) -> tuple[list[Any], dict[int, StepError]]:
+        """Return the values by which the rows sort, with None for a missing key, and the errors."""
+        column, failed = evaluate_column(self._key.expression, rows, names)
+        values, errors = list(column.values), dict(failed)
+        if _COLUMN_KINDS.get(column.kind) != self._kind:
+            for index, document_id in enumerate(rows.document_ids()):
+                try:
+                    values[index] = self._comparable(values[index], document_id)
+                except StepError as error:
+                    values[index], errors[index] = None, error.with_traceback(None)
+        return list(map(_inverted, values)) if self._key.descending else values, errors
+
+    def _comparable(self, value: Any, document_id: str) -> Any:
         if value is NOTHING or value is None:
             return None
         compared = _to_comparable(self._key, value, document_id)
-        kind, where = _kind(compared), self._key.expression.field
-        self._first = self._first or (kind, value)
-        if kind != self._first[0]:
+        if not self._key.kind and _KINDS.get(type(value)) != self._kind:
+            where = self._key.expression.field
             raise data_error(
-                f"{where}: {format_value(self._first[1])} and {format_value(value)} cannot be "
+                f"{where}: {format_value(self._example)} and {format_value(value)} cannot be "
                 "compared; set as: number or as: text",
                 field=where,
             )
         return compared
 
-    def ascending(self, rows: Rows, names: Names) -> tuple[list[bool], list[Any]]:
-        """Return whether each row lacks the key, and the values by which the others sort."""
-        column, errors = evaluate_column(self._key.expression, rows, names)
-        valid = column.values[: min(errors, default=len(rows))]
-        values = list(map(self.comparable, valid, rows.document_ids()))
-        if errors:
-            raise errors[min(errors)]
-        if self._key.descending:
-            values = list(map(_inverted, values))
-        return [value is None for value in values], values
+
+def _usual_kind(key: SortKey, source: LongList) -> tuple[str, Any]:
+    """Return the most frequent kind of a key's values, and the first value of that kind."""
+    counts = Counter[str]()
+    examples: dict[str, Any] = {}
+    for rows in source.batches():
+        values = evaluate_column(key.expression, rows, source.context(rows).names)[0].values
+        classes = list(map(type, values))
+        for class_, count in Counter(classes).items():
+            if kind := _KINDS.get(class_):
+                counts[kind] += count
+                examples.setdefault(kind, values[classes.index(class_)])
+        if max(counts.values(), default=0) > source.count // 2:
+            break
+    usual = max(counts, key=counts.__getitem__, default="")
+    return usual, examples.get(usual)
 
 
 def _inverted(compared: Any) -> Any:
@@ -150,21 +155,6 @@ def _inverted(compared: Any) -> Any:
     if isinstance(compared, Decimal) or (type(compared) is int and compared > SAFE_INTEGER_MAX):
         return Decimal(compared).copy_negate()
     return None if compared is None else -compared
-
-
-def _sort_values(
-    key: SortKey, documents: Sequence[Document], context: StepContext
-) -> dict[int, Any]:
-    """Return the sort values by list index, omitting null and missing ones.
-
-    Raises `StepError` unless all values have the same type.
-    """
-    reader, sort_values = _KeyReader(key), {}
-    for index, document in enumerate(documents):
-        value = key.expression.value(document, context.names_of(index))
-        if (compared := reader.comparable(value, document.id)) is not None:
-            sort_values[index] = compared
-    return sort_values
 
 
 def _to_comparable(key: SortKey, value: Any, document_id: str) -> Any:
@@ -182,13 +172,3 @@ def _to_comparable(key: SortKey, value: Any, document_id: str) -> Any:
         f"{document_id}",
         field=key.expression.field,
     )
-
-
-def _kind(compared: Any) -> str:
-    match compared:
-        case str():
-            return "text"
-        case bool():
-            return "boolean"
-        case _:
-            return "number"

@@ -7,6 +7,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import invariant
+from molecule.model.field_types import NO_TYPES
 
 
 @step(
@@ -63,10 +64,9 @@ class Lookup:
             raise data_error(
                 f"by: {key!r} is not in table {self._table}", field="by", table=self._table, key=key
             )
-        fields = document.fields
-        if fields is None:
+        if document.fields is None:
             raise data_error(
                 "set: cannot write fields, because the document is not an object", field="set"
             )
         new_fields = self._set.of(row, document.properties, context.names)
-        return Emit(None, document.with_value({**fields, **new_fields}))
+        return Emit(None, document.with_fields(new_fields, NO_TYPES))

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 
 from molecule.component.batches.contract import RowsOutcome
-from molecule.component.batches.mapping import map_rows
+from molecule.component.batches.mapping import map_rows, merge_rows, without_failed
+from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -11,6 +12,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.type_inheritance import inherited_types
 
 
 @step(
@@ -55,11 +57,17 @@ class Map:
             value = self._whole.value(document, context.names) if self._whole else NOTHING
             if value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")
+            types = inherited_types(document.value, document.types, value)
         else:
             value = self._fields.values(document, context.names)
-        if self._merge:
-            value = _merge_fields(document.fields, value)
-        return Emit(None, document.with_value(value))
+            types = mapped_types(self._fields, document, value, context.names)
+        if not self._merge:
+            return Emit(None, document.with_value(value, types))
+        if document.fields is None or not isinstance(value, dict):
+            raise data_error(
+                "merge: both the document and the result of `to` must be objects", field="merge"
+            )
+        return Emit(None, document.with_fields(value, types))
 
     def run_scripts_ahead(
         self, documents: Sequence[Document], contexts: Sequence[StepContext]
@@ -75,19 +83,10 @@ class Map:
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Map a batch by column, if `to` names the fields."""
-        if self._fields is None or (self._merge and rows.columns is None):
+        if self._fields is None:
             return None
         outcome = map_rows(self._fields, rows, context.names)
         if not self._merge:
             return outcome
-        if outcome.errors or outcome.rows.columns is None:
-            return None
-        return RowsOutcome(rows.with_columns({**(rows.columns or {}), **outcome.rows.columns}))
-
-
-def _merge_fields(old: dict[str, object] | None, new: object) -> dict[str, object]:
-    if old is None or not isinstance(new, dict):
-        raise data_error(
-            "merge: both the document and the result of `to` must be objects", field="merge"
-        )
-    return {**old, **new}
+        merged = merge_rows(without_failed(rows, outcome.errors), outcome.rows)
+        return None if merged is None else RowsOutcome(merged, outcome.errors)

@@ -1,7 +1,7 @@
 """Run one SQL statement on an in-memory DuckDB database in a separate process.
 
 The database sees only the data sent to it: no files, network, extensions, real clock or worker
-secrets. The kernel enforces the memory and CPU limits, because DuckDB does not enforce its own
+secrets. The kernel enforces the memory limit, because DuckDB does not enforce its own
 everywhere.
 
 Workers import this module for `check`; `sql_subprocess.py` runs it as a program for everything
@@ -49,10 +49,7 @@ _CLOCK: Final = {
 _SEEDS: Final = 2**31
 _FETCH_BATCH_ROWS: Final = 4_096
 _INSERT_BATCH_CELLS: Final = 500_000
-_RESULT_BYTES_MAX: Final = 256 * 1024 * 1024
 _LENGTH_BYTES: Final = 8
-STREAM: Final = "stream"
-"""The command-line argument with which the table `documents` and the result are sent in parts."""
 
 
 class _LimitExceeded(Exception):
@@ -72,31 +69,31 @@ def check(statement: str) -> None:
         )
 
 
-def run_request(request: Mapping[str, Any]) -> dict[str, Any]:
-    """Run a request and return `{rows}`, or `{error, limit}` if it fails.
+def responses(
+    request: Mapping[str, Any], more_cells: Iterable[Sequence[Sequence[Any]]]
+) -> Iterator[bytes]:
+    """Add `more_cells` to the request's first table, and yield the result in parts, as JSON.
 
-    `error` is a message for the user, and `limit` is true if a limit was exceeded.
+    A part is `{rows, types}`, or `{error, limit}` if the statement fails. `error` is a message for
+    the user, and `limit` is true if a limit was exceeded.
 
-    `request` is `{statement, rows_max, now_ms, seed, tables}`, and each table is `{name, columns,
-    cells}`. For each column, `columns` holds `[name, type, input type]` and `cells` holds the list
-    of values.
+    `request` is `{statement, rows_max, now_ms, seed, tables}`, and may have `bytes_max` and
+    `spill_folder`. Each table is `{name, columns, cells}`. For each column, `columns` holds `[name,
+    type, input type]` and `cells` holds the list of values.
     """
-    rows: list[dict[str, Any]] = []
-    size_bytes = 0
-    for response in _responses(request, ()):
-        if "error" in response:
-            return response
-        rows += response["rows"]
-        size_bytes += len(orjson.dumps(response["rows"]))
-        if size_bytes > _RESULT_BYTES_MAX:
-            return {"error": f"the result is larger than {_RESULT_BYTES_MAX} bytes", "limit": True}
-    return {"rows": rows}
+    size_bytes, bytes_max = 0, request.get("bytes_max")
+    for content in map(lossless_json.dumps, _parts(request, more_cells)):
+        size_bytes += len(content)
+        if bytes_max is not None and size_bytes > bytes_max:
+            message = f"the result is larger than {bytes_max} bytes"
+            yield orjson.dumps({"error": message, "limit": True})
+            return
+        yield content
 
 
-def _responses(
+def _parts(
     request: Mapping[str, Any], more_cells: Iterable[Sequence[Sequence[Any]]]
 ) -> Iterator[dict[str, Any]]:
-    """Yield the result in parts, after adding `more_cells` to the first table."""
     duckdb = _import_duckdb()
     try:
         with _connect(duckdb, request.get("spill_folder")) as connection:
@@ -106,8 +103,7 @@ def _responses(
                 _insert(connection, table, table["cells"])
             for cells in more_cells:
                 _insert(connection, request["tables"][0], cells)
-            for rows in _run_query(connection, request["statement"], request["rows_max"]):
-                yield {"rows": rows}
+            yield from _run_query(connection, request["statement"], request["rows_max"])
     except (MemoryError, duckdb.OutOfMemoryException):
         yield {"error": "the statement ran out of memory", "limit": True}
     except _LimitExceeded as error:
@@ -182,7 +178,7 @@ def _insert(
 
 def _run_query(
     connection: "DuckDBPyConnection", statement: str, rows_max: int | None
-) -> Iterator[list[dict[str, Any]]]:
+) -> Iterator[dict[str, Any]]:
     cursor = connection.execute(statement)
     columns = [(str(column[0]), column[1]) for column in cursor.description or []]
     names = [name for name, _ in columns]
@@ -198,7 +194,7 @@ def _run_query(
         count += len(values)
         if rows_max is not None and count > rows_max:
             raise _LimitExceeded(f"the result has more than {rows_max} rows (rows_max)")
-        yield values
+        yield {"rows": values, "types": {name: str(kind) for name, kind in columns}}
 
 
 def _import_duckdb() -> ModuleType:
@@ -238,7 +234,11 @@ def read_frames(stream: IO[bytes]) -> Iterator[bytes]:
         yield read(length)
 
 
-def _stream() -> None:
+def main() -> None:
+    """Read one request from standard input and write the response to standard output."""
+    resource.setrlimit(resource.RLIMIT_AS, (_PROCESS_BYTES_MAX, _PROCESS_BYTES_MAX))
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+
     def exit_with_parent() -> None:
         os.read(sys.stdin.fileno(), 1)  # The parent sends nothing more, and keeps the pipe open.
         os._exit(1)
@@ -248,26 +248,9 @@ def _stream() -> None:
         threading.Thread(target=exit_with_parent, daemon=True).start()
 
     parts = received()
-    for response in _responses(next(parts), parts):
-        write_frame(sys.stdout.buffer, lossless_json.dumps(response))
+    for response in responses(next(parts), parts):
+        write_frame(sys.stdout.buffer, response)
     write_frame(sys.stdout.buffer, b"")
-
-
-def main() -> None:
-    """Read one request from standard input and write the response to standard output.
-
-    The command-line argument is `STREAM` or the CPU limit in seconds. The process enforces that on
-    itself, because its parent may exit first.
-    """
-    resource.setrlimit(resource.RLIMIT_AS, (_PROCESS_BYTES_MAX, _PROCESS_BYTES_MAX))
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    if sys.argv[1] == STREAM:
-        _stream()
-        return
-    seconds = int(sys.argv[1])
-    resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
-    request = decode_value(sys.stdin.buffer.read())
-    sys.stdout.buffer.write(lossless_json.dumps(run_request(request)))
 
 
 if __name__ == "__main__":

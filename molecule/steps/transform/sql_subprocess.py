@@ -16,31 +16,11 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
-from molecule.steps.transform.sql_database import STREAM, read_frames, write_frame
+from molecule.steps.transform.sql_database import read_frames, write_frame
 
 _MODULE: Final = "molecule.steps.transform.sql_database"
 _STDERR_LENGTH_MAX: Final = 300
 _POLL_S: Final = 0.1
-
-
-def query(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
-    """Run the statement and return its rows, blocking for at most `time_ms`.
-
-    Raises `StepError` if the statement fails or exceeds a limit.
-    """
-    return _rows_of(run_subprocess(encode_value(request), time_ms=time_ms))
-
-
-def run_subprocess(request: bytes, *, time_ms: int) -> bytes:
-    """Send `request` to a new database process and return its output."""
-    with _started(str(time_ms // 1000 + 1)) as process:
-        try:
-            output, errors = process.communicate(request, time_ms / 1000)
-        except subprocess.TimeoutExpired:
-            raise _timed_out(time_ms) from None
-    if process.returncode or not output:
-        raise _exited(process.returncode, errors)
-    return output
 
 
 def stream(
@@ -49,8 +29,8 @@ def stream(
     *,
     time_ms: int | None,
     is_cancelled: Callable[[], bool],
-) -> Iterator[list[dict[str, Any]]]:
-    """Add `cells` to the request's first table, run the statement and yield its rows in parts."""
+) -> Iterator[dict[str, Any]]:
+    """Add `cells` to the request's first table, run the statement and yield its result in parts."""
     deadline_s = math.inf if time_ms is None else time.monotonic() + time_ms / 1000
     ended = threading.Event()
 
@@ -59,7 +39,7 @@ def stream(
             if is_cancelled() or time.monotonic() > deadline_s:
                 process.kill()
 
-    with _started(STREAM) as process:
+    with _started() as process:
         requests, responses, errors = cast(
             "tuple[IO[bytes], ...]", (process.stdin, process.stdout, process.stderr)
         )
@@ -70,7 +50,7 @@ def stream(
                 for part in chain([request], cells):
                     write_frame(requests, encode_value(part))
                 write_frame(requests, b"")
-            yield from map(_rows_of, read_frames(responses))
+            yield from map(checked_part, read_frames(responses))
         except EOFError:
             if time_ms is not None and time.monotonic() > deadline_s:
                 raise _timed_out(time_ms) from None
@@ -81,12 +61,12 @@ def stream(
 
 
 @contextlib.contextmanager
-def _started(argument: str) -> Iterator[subprocess.Popen[bytes]]:
+def _started() -> Iterator[subprocess.Popen[bytes]]:
     # Do not pass on the worker's environment variables, which may hold credentials.
     environment = {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
     try:
         process = subprocess.Popen(  # noqa: S603 - our own module by our own interpreter
-            [sys.executable, "-P", "-m", _MODULE, argument],
+            [sys.executable, "-P", "-m", _MODULE],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -106,11 +86,11 @@ def _started(argument: str) -> Iterator[subprocess.Popen[bytes]]:
                 pipe.close()
 
 
-def _rows_of(output: bytes) -> list[dict[str, Any]]:
-    response = lossless_json.loads_stored(output)
+def checked_part(output: bytes) -> dict[str, Any]:
+    """Decode one part of a response. Raises `StepError` if it reports a failure."""
+    response: dict[str, Any] = lossless_json.loads_stored(output)
     if "rows" in response:
-        rows: list[dict[str, Any]] = response["rows"]
-        return rows
+        return response
     if response["limit"]:
         raise _limit_error(response["error"])
     raise data_error(f"statement: {response['error']}", field="statement")

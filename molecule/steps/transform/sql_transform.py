@@ -15,14 +15,15 @@ from molecule.component import time_limit
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_builder import Spilled
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import without_failed
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
+from molecule.component.contract import StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.component.sql_columns import (
     TYPES,
     Column,
-    columns_of,
     columns_of_types,
     table,
     text_columns,
@@ -35,14 +36,15 @@ from molecule.model.encoding.columns import Kind
 from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
-from molecule.model.naming.ids import DocumentId
 from molecule.steps.transform import sql_database, sql_subprocess
+from molecule.steps.transform.sql_result_types import ResultTypes
 
 _DOCUMENTS: Final = "documents"
 _VALUE: Final = "value"
 _ROWS_DEFAULT: Final = 100_000
 _ROWS_MAX: Final = 1_000_000_000
 _TIME_MS_DEFAULT: Final = 30_000
+_IN_MEMORY_BYTES_MAX: Final = 256 * 1024 * 1024
 _COLUMNS_MAX: Final = 1_000
 _DIGEST_LENGTH: Final = 16
 _TIME_MS_MAX: Final = 600_000
@@ -112,15 +114,13 @@ _TIME_MS_MAX: Final = 600_000
         ),
     ),
 )
-class SqlTransform:
+class SqlTransform(BatchListStep):
     """Turns each result row into a document.
 
     Each row gets a child id and the properties of the first input document. Every list starts a new
     process, which costs about 0.2 seconds of CPU time, so avoid running this step on one document
     at a time.
     """
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")
@@ -139,66 +139,51 @@ class SqlTransform:
             raise InvalidConfig("time_max: must be greater than 0 and at most 10m")
         sql_database.check(self._statement)
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Run the statement and emit one document per row."""
-        rows = _input_rows(documents)
-        request = self._request(_table_columns(columns_of(rows, self._columns)), rows, context)
-        request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, len(documents))
-        time_ms = math.ceil(min(self._time_ms or _TIME_MS_DEFAULT, time_limit.left_s() * 1000))
-        result_rows = sql_subprocess.query(request, time_ms=time_ms)
-        first = documents[0]
-        return [
-            Emit(None, Document(id_, row, properties=dict(first.properties)))
-            for id_, row in zip(_row_ids(first, result_rows), result_rows, strict=True)
-        ]
-
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Read the list once for its column types, and again to send it to the database."""
-        columns = self._checked_columns(source)
+        columns, rejected = self._checked_columns(source)
         head = next(source.batches())
-        request = self._request(columns, [], source.context(head))
-        if importlib.util.find_spec("fsspec"):
+        request, time_ms = self._request(columns, source.context(head)), self._time_ms
+        if source.is_in_memory:
+            request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, source.count)
+            request["bytes_max"] = _IN_MEMORY_BYTES_MAX
+            time_ms = time_ms or _TIME_MS_DEFAULT
+        elif importlib.util.find_spec("fsspec"):
             request["spill_folder"] = tempfile.gettempdir()
-        cells = ([_cells(column, rows) for column in columns] for rows in source.batches())
+        if (left_ms := time_limit.left_s() * 1000) < (time_ms or math.inf):
+            time_ms = math.ceil(left_ms)
+        valid = map(without_failed, source.batches(), rejected)
+        cells = ([_cells(column, rows) for column in columns] for rows in valid)
         parts = sql_subprocess.stream(
-            request, cells, time_ms=self._time_ms, is_cancelled=source.is_cancelled
+            request, cells, time_ms=time_ms, is_cancelled=source.is_cancelled
         )
-        like = Rows(0, parent=head.document_ids()[0], properties=head.properties)
-        return _with_row_ids(parts, like, source)
+        return _result_rows(parts, head.slice(0, 1).documents()[0], source)
 
-    def _checked_columns(self, source: LongList) -> list[Column]:
-        """Return the list's columns. Raises the errors that converting all of it at once would."""
+    def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]]]:
+        """Return the list's columns, and the rows of each batch that do not fit `columns`."""
         kinds: dict[str, set[str]] = {}
-        declared = columns_of([], self._columns)
-        errors: dict[int, StepError] = {}
-        objects = 0
+        declared = columns_of_types({}, self._columns)
+        rejected, objects = [], 0
         for rows in source.batches():
             is_table = rows.names is not None
             objects += len(rows) if is_table else sum(isinstance(v, dict) for v in rows.values())
-            for name, values in _by_field(rows).items():
+            errors = _misfits(declared, rows)
+            reject_rows(source, rows, errors)
+            rejected.append(set(errors))
+            for name, values in _by_field(without_failed(rows, errors)).items():
                 if name not in self._columns and len(kinds) <= _COLUMNS_MAX:
                     kinds.setdefault(name, set()).update(types_of(values))
-            for index, column in enumerate(declared):
-                try:
-                    _cells(column, rows)
-                except StepError as error:
-                    errors.setdefault(index, error)
         if 0 < objects < source.count:
-            raise _mixed_error()
-        columns = _table_columns(columns_of_types(kinds, self._columns))
-        if errors:
-            raise errors[min(errors)]
-        return columns
+            raise data_error("sql.transform: the list mixes objects with other values")
+        return _table_columns(columns_of_types(kinds, self._columns)), rejected
 
-    def _request(
-        self, columns: list[Column], rows: Sequence[Mapping[str, Any]], context: StepContext
-    ) -> dict[str, Any]:
+    def _request(self, columns: list[Column], context: StepContext) -> dict[str, Any]:
         return {
             "statement": self._statement,
             "rows_max": self._rows_max,
             "now_ms": context.names.now_ms,
             "seed": context.names.seed,
-            "tables": [table(_DOCUMENTS, columns, rows), *self._lookup_tables(context)],
+            "tables": [table(_DOCUMENTS, columns, []), *self._lookup_tables(context)],
         }
 
     def _lookup_tables(self, context: StepContext) -> Iterator[dict[str, Any]]:
@@ -210,41 +195,33 @@ class SqlTransform:
             yield table(name, text_columns(lookup_table.columns), list(lookup_table.rows.values()))
 
 
-def _row_ids(first: Document, rows: Sequence[Mapping[str, Any]]) -> Iterator[DocumentId]:
-    """Derive ids from row contents, so that effect keys do not depend on row order."""
-    seen: dict[str, int] = {}
-    for row in rows:
-        digest = _digest(row)
-        seen[digest] = count = seen.get(digest, 0) + 1
-        yield DocumentId(f"{first.id}.{digest}" + (f"-{count}" if count > 1 else ""))
-
-
-def _input_rows(documents: Sequence[Document]) -> list[Mapping[str, Any]]:
-    rows: list[Mapping[str, Any]] = [
-        item.value for item in documents if isinstance(item.value, dict)
-    ]
-    if not rows:
-        return [{_VALUE: item.value} for item in documents]
-    if len(rows) < len(documents):
-        raise _mixed_error()
-    return rows
-
-
-def _mixed_error() -> StepError:
-    return data_error("sql.transform: the list mixes objects with other values")
+def _misfits(columns: Sequence[Column], rows: Rows) -> dict[int, StepError]:
+    errors: dict[int, StepError] = {}
+    objects = _objects(rows) if columns else []
+    for column in columns:
+        for index, row in enumerate(objects):
+            try:
+                if column.convert and (value := row.get(column.name)) is not None:
+                    column.convert(value)
+            except StepError as error:
+                errors.setdefault(index, error.with_traceback(None))
+    return errors
 
 
 def _digest(row: Mapping[str, Any]) -> str:
     return hashlib.sha256(encode_value(row)).hexdigest()[:_DIGEST_LENGTH]
 
 
-def _with_row_ids(
-    parts: Iterable[list[dict[str, Any]]], like: Rows, source: LongList
+def _result_rows(
+    parts: Iterable[Mapping[str, Any]], first: Document, source: LongList
 ) -> Iterator[Rows]:
-    """Yield the rows with the ids of `_row_ids`, whose repeated digests are found by sorting."""
+    """Yield the rows with ids from their contents, so that effect keys do not depend on order."""
+    result_types = ResultTypes()
     digests, repeats = ExternalSort(source.spill), ExternalSort(source.spill)
     kept, start = deque[Spilled](), 0
-    for part in parts:
+    for response in parts:
+        part = response["rows"]
+        result_types.add(Rows.of_values(part), response["types"])
         names = list(map(_digest, part))
         digests.add(zip(names, range(start, start + len(part)), strict=True), 0)
         kept.append(source.spill(encode_value([names, part], in_order=True)))
@@ -255,14 +232,15 @@ def _with_row_ids(
                 repeats.add(((position, count),), 0)
     remaining, start = iter(repeats), 0
     repeat = next(remaining, None)
+    types = result_types.resolve(source.batches())
     while kept:
         names, part = decode_value(kept.popleft().read())
         while repeat is not None and repeat[0] < start + len(part):
             names[repeat[0] - start] += f"-{repeat[1]}"
             repeat = next(remaining, None)
         start += len(part)
-        rows = Rows.of_values(part).with_ids([f"{like.parent}.{name}" for name in names])
-        yield replace(rows, properties=like.properties)
+        rows = Rows.of_values(part, types).with_ids([f"{first.id}.{name}" for name in names])
+        yield replace(rows, properties=first.properties)
 
 
 def _objects(rows: Rows) -> list[Mapping[str, Any]]:

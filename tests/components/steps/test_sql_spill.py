@@ -1,5 +1,6 @@
 """DuckDB's temporary data is encrypted, and lets a statement exceed the database's memory."""
 
+import json
 import os
 import random
 
@@ -25,7 +26,8 @@ def test_a_file_reads_back_what_was_written_at_any_offset(tmp_path):
 
 def run(statement, **more):
     request = {"statement": statement, "rows_max": 1, "now_ms": 0, "seed": 0, "tables": []}
-    return sql_database.run_request(request | more)
+    (response,) = sql_database.responses(request | more, ())
+    return json.loads(response)
 
 
 def test_a_statement_that_exceeds_the_memory_spills(tmp_path, monkeypatch):
@@ -33,7 +35,7 @@ def test_a_statement_that_exceeds_the_memory_spills(tmp_path, monkeypatch):
     ordered = "SELECT i, repeat(md5(i::TEXT), 8) AS t FROM range(600000) r(i) ORDER BY t OFFSET 1"
     statement = f"SELECT count(i) AS n, max(length(t)) AS longest FROM ({ordered})"
     assert run(statement)["limit"]
-    assert run(statement, spill_folder=str(tmp_path)) == {"rows": [{"n": 599_999, "longest": 256}]}
+    assert run(statement, spill_folder=str(tmp_path))["rows"] == [{"n": 599_999, "longest": 256}]
 
 
 @pytest.mark.parametrize("function", ["read_text", "glob"])

@@ -7,13 +7,11 @@ import sys
 from pathlib import Path
 from typing import Any
 
-import orjson
 import pytest
 
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.payload import decode_value
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.steps.transform import sql_database, sql_subprocess
@@ -29,12 +27,11 @@ ENDLESS = (
 def _here(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Answers in this process, but for tests that say `beside` in their name."""
 
-    def answered(asked: bytes, *, time_ms: int) -> bytes:
-        del time_ms
-        return orjson.dumps(sql_database.run_request(decode_value(asked)))
+    def answered(request, cells, **_):
+        return map(sql_subprocess.checked_part, sql_database.responses(request, cells))
 
     if "beside" not in request.node.name:
-        monkeypatch.setattr(sql_subprocess, "run_subprocess", answered)
+        monkeypatch.setattr(sql_subprocess, "stream", answered)
 
 
 def config(statement: str, more: str = "") -> str:

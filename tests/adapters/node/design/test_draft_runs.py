@@ -74,7 +74,9 @@ async def test_a_run_reports_failures_invalid_input_and_its_time_limit(api, monk
 
 async def test_a_statement_gets_no_more_time_than_its_run(api, monkeypatch):
     limits_ms = []
-    monkeypatch.setattr(sql_subprocess, "query", lambda _, time_ms: limits_ms.append(time_ms) or [])
+    monkeypatch.setattr(
+        sql_subprocess, "stream", lambda *_, time_ms, **__: limits_ms.append(time_ms) or []
+    )
     step = "{id: sum, type: sql.transform, statement: SELECT 1, time_max: 10m}"
     files = {"processes/a.yaml": f"molecule: 1\nprocess: a\nsteps:\n  - {step}\n"}
 
