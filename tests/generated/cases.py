@@ -44,7 +44,9 @@ class Draw(random.Random):
     def start(self, without):
         self._ids, self._enclosing = count(1), []
         self._without = without
-        self._odd_share = self.choice([0, 0.05, 0.15, 0.3])
+        self._odd_share = self.choice([0, 0.1, 0.2, 0.3])
+        # Each case favours a few steps, so that rare ones also meet each other.
+        self._weights = {kind: STEPS[kind][0] * self.pick(1, 1, 1, 1, 8) for kind in _registered()}
 
     def pick(self, *options):
         return self.choice(options)
@@ -53,7 +55,7 @@ class Draw(random.Random):
         return fields if self.random() < share else {}
 
     def condition(self):
-        return self.choice(list(CONDITIONS))
+        return self.choice([*CONDITIONS, *["n > 1", "id % 5 != 1", "id % 2 = 0"] * 3])
 
     def value(self):
         return self.choice([text for text in VALUES if text not in self._without])
@@ -93,7 +95,7 @@ class Draw(random.Random):
         steps = []
         for _ in range(self.randint(1, most)):
             kinds = [kind for kind in _registered() if self._fits(kind)]
-            (kind,) = self.choices(kinds, [STEPS[kind][0] for kind in kinds])
+            (kind,) = self.choices(kinds, [self._weights[kind] for kind in kinds])
             steps += self._combined() if kind == "combine" else [self.step(kind)]
         return steps + ([self.step(self.choice(WRITES))] if self.random() < 0.4 else [])
 
@@ -225,7 +227,7 @@ STEPS = {
     "running_total": (1, lambda d: {"into": "sum"} | d.maybe(of="id") | d.maybe(by="id % 3")),
     "join": (1.5, _join),
     "assert": (1.5, lambda d: d.pick({"that": d.condition()}, {"together": "$count($) > 2"})),
-    "target.rows": (2, lambda d: {"of": "$list(lines)"} | d.output()),
+    "target.rows": (4, lambda d: {"of": "$list(lines)"} | d.output()),
     **dict.fromkeys(WRITES, (1.5, _write)),
 }
 """The weight of each step type, and the function that draws its settings."""

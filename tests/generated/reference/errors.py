@@ -117,6 +117,10 @@ class Context:
             self.outcome.dead_letters.setdefault(step["id"], []).append(row.value)
         if action == "fail_document":
             self.outcome.state = "FAILED"
+        return self.end(row)
+
+    def end(self, row):
+        """End a document, also for the other paths of the enclosing blocks."""
         for block in self.blocks:
             block.lost.add(row.path)
         return []

@@ -70,7 +70,7 @@ def _dedup(step, row, context):
     claim = step["scope"], key(evaluate(step["key"], row, context))
     is_new = claim not in context.state
     context.state[claim] = True
-    return [row] if is_new else []
+    return [row] if is_new else context.end(row)
 
 
 def _write(step, row, context):
