@@ -8,7 +8,7 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 `test` do I/O.
 """
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
@@ -166,6 +166,8 @@ class FailedRecord:
     value: Any
     code: str
     message: str
+    details: Mapping[str, str] | None = None
+    """The location of the cause: any of `file`, `file_line` and `column`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +188,7 @@ class Reply:
     """
     may_quote_secrets: bool = field(default=False, kw_only=True)
     """If True, known secrets are removed from `values`, as they are from an error."""
-    failed_records: tuple[FailedRecord, ...] = field(default=(), kw_only=True)
+    failed_records: Collection[FailedRecord] = field(default=(), kw_only=True)
     """The rejected records of a batch. Each becomes a dead letter, and the step succeeds."""
     commit_first: bool = field(default=False, kw_only=True)
     """If True, `next_request` is sent only after it is committed, so that a failover never goes

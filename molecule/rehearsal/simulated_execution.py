@@ -21,6 +21,7 @@ from molecule.config import Limits, Timing
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.events import (
     Committed,
     Event,
@@ -354,7 +355,7 @@ class SimulatedExecution:
             if confirmed.how == "verified_done":
                 self._targets.mark_verified_done(confirmed.effect_key)
         self._keys.confirm(item.confirmations)
-        committed.dead_letters.extend(item.dead_letters)
+        committed.dead_letters.extend(rejected_records.expand(item.dead_letters))
         committed.answer = committed.answer or item.answer
         committed.steps.extend(item.steps)
         if item.checkpoint is not None:

@@ -105,9 +105,9 @@ class ErasureQueries:
         return await self._column("SELECT slot FROM payloads WHERE execution = ?", execution)
 
     async def dead_letters_of(self, execution: str) -> Rows:
-        """Return the log index, position, environment and process of each of its dead letters."""
+        """Return the log index and position of each of an execution's dead letters."""
         return await self._scan(
-            "SELECT log_index, position, environment, process FROM dead_letters "
+            "SELECT log_index, position FROM dead_letters "
             "WHERE execution IN (SELECT value FROM json_each(?))",
             [_json(self._cipher.stored_forms(execution))],
         )

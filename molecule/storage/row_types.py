@@ -197,6 +197,7 @@ class DeadLetterQuery:
     to_ms: int | None = None
     within: frozenset[str] | None = None
     """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
+    oldest_first: bool = False
 
 
 @dataclass(frozen=True, slots=True)

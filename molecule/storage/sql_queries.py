@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
@@ -42,9 +43,11 @@ SELECT log_index, position, at_ms, process, environment, execution, document, st
 FROM dead_letters
 """
 _UNRESOLVED_DEAD_LETTERS: Final = """
-SELECT process, error_class, COUNT(*), MIN(at_ms) FROM dead_letters
+SELECT process, error_class, COUNT(*), MIN(at_ms),
+       CASE WHEN position >= ? THEN log_index || '.' || position END AS batch
+FROM dead_letters
 WHERE log_index || '.' || position NOT IN (SELECT value FROM json_each(?))
-GROUP BY process, error_class
+GROUP BY process, error_class, batch
 """
 
 DEAD_LETTER_ONE: Final = _DEAD_LETTERS + "WHERE log_index = ? AND position = ?"
@@ -229,12 +232,12 @@ def history_sort_key(row: HistoryRow) -> tuple[int, str]:
 def dead_letters(
     query: DeadLetterQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
 ) -> tuple[str, list[Any]]:
-    """Return SQL and values for up to `limit` + 1 dead letters, newest first."""
+    """Return SQL and values for up to `limit` + 1 dead letters."""
     wanted = {
         "process = ?": query.process,
         "environment = ?": query.environment,
         "error_class = ?": query.error_class,
-        "error_code = ?": query.error_code,
+        f"error_code IN (?, '{dead_letter_batches.MIXED_CODES}')": query.error_code,
         "at_ms >= ?": query.from_ms,
         "at_ms < ?": query.to_ms,
         f"environment || '/' || process {_IN_JSON}": _as_json(query.within),
@@ -244,12 +247,15 @@ def dead_letters(
     if query.execution is not None:
         conditions.append("execution IN (?, ?)")
         values.extend(cipher.stored_forms(query.execution))
+    follows, order = (">", "ASC") if query.oldest_first else ("<", "DESC")
     if cursor:
-        conditions.append("(log_index, position) < (?, ?)")
-        values.extend(_decode_cursor(cursor, (int, int)))
+        conditions.append(f"(log_index, position) {follows} (?, ?)")
+        values.extend(_dead_letter_bound(query, cursor))
     values.append(limit + 1)
     return (
-        _DEAD_LETTERS + _where(conditions) + " ORDER BY log_index DESC, position DESC LIMIT ?",
+        _DEAD_LETTERS
+        + _where(conditions)
+        + f" ORDER BY log_index {order}, position {order} LIMIT ?",
         values,
     )
 
@@ -258,18 +264,23 @@ def unresolved_dead_letters(resolved: Iterable[str]) -> tuple[str, list[Any]]:
     """Return SQL and values that summarize dead letters by process and error class.
 
     Each row has the count and the earliest time. Dead letters listed in `resolved` are excluded.
+    A batch has a row of its own, which ends with its id.
     """
-    return _UNRESOLVED_DEAD_LETTERS, [orjson.dumps(list(resolved)).decode()]
+    return _UNRESOLVED_DEAD_LETTERS, [
+        dead_letter_batches.FIRST_NUMBER,
+        orjson.dumps(list(resolved)).decode(),
+    ]
 
 
 def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor: str) -> bool:
     """Return whether a row not yet written to SQLite meets the `dead_letters` conditions."""
+    is_mixed = row.error_code == dead_letter_batches.MIXED_CODES
     wanted = (
         (query.process, row.process),
         (query.environment, row.environment),
         (query.execution, row.execution),
         (query.error_class, row.error_class),
-        (query.error_code, row.error_code),
+        (None if is_mixed else query.error_code, row.error_code),
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
@@ -279,7 +290,17 @@ def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor
         return False
     if query.to_ms is not None and row.at_ms >= query.to_ms:
         return False
-    return not cursor or dead_letter_key(row) < tuple(_decode_cursor(cursor, (int, int)))
+    if not cursor:
+        return True
+    key, bound = dead_letter_key(row), _dead_letter_bound(query, cursor)
+    return key > bound if query.oldest_first else key < bound
+
+
+def _dead_letter_bound(query: DeadLetterQuery, cursor: str) -> tuple[int, int]:
+    """Return the key after which a page starts. A partly listed batch is read again."""
+    log_index, number = dead_letter_cursor_key(cursor)
+    offset = dead_letter_batches.offset_of(number)
+    return log_index, number - offset - 1 if offset and query.oldest_first else number
 
 
 def dead_letter_key(row: DeadLetterRow) -> tuple[int, int]:
@@ -310,6 +331,12 @@ def history_cursor_key(cursor: str) -> tuple[int, str]:
 def dead_letter_cursor(row: DeadLetterRow) -> str:
     """Return the cursor of the dead letter page that follows `row`."""
     return _encode_cursor(*dead_letter_key(row))
+
+
+def dead_letter_cursor_key(cursor: str) -> tuple[int, int]:
+    """Return the sort key in a dead letter cursor. Raises `InvalidInput` if it is malformed."""
+    log_index, position = _decode_cursor(cursor, (int, int))
+    return int(log_index), int(position)
 
 
 def _as_json(names: frozenset[str] | None) -> str | None:

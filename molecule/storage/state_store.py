@@ -526,7 +526,7 @@ class StateStore:
     async def dead_letters(
         self, query: DeadLetterQuery, *, cursor: str = "", limit: int
     ) -> DeadLetterPage:
-        """Return a page of dead letters, newest first.
+        """Return a page of dead letters and batches of them.
 
         Dead letters not yet written to SQLite are included.
         """
@@ -540,7 +540,7 @@ class StateStore:
         read = await self._scan(*sql_queries.dead_letters(query, cursor, limit, self._cipher))
         stored = [DeadLetterRow(*self._verify_row("dead_letters", row)) for row in read]
         rows = {sql_queries.dead_letter_key(row): row for row in (*stored, *staged)}
-        ordered = [rows[key] for key in sorted(rows, reverse=True)]
+        ordered = [rows[key] for key in sorted(rows, reverse=not query.oldest_first)]
         # Count rows that are about to be deleted, or the caller would not request the next page.
         page = ordered[:limit]
         more = len(ordered) > limit
@@ -550,7 +550,7 @@ class StateStore:
     async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
         """Return the count and earliest time of unresolved dead letters on disk.
 
-        There is one row for each process and error class.
+        There is one row for each process and error class, and one for each batch.
         """
         return await self._scan(*sql_queries.unresolved_dead_letters(resolved))
 

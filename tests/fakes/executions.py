@@ -22,6 +22,7 @@ from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.syntax.findings import Findings
 from molecule.engine.checkpoints import positions
 from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.events import (
     Committed,
     Event,
@@ -395,10 +396,9 @@ class Execution:
             kept.blobs.update({blob.digest: blob.content for blob in item.checkpoint.blobs})
         kept.notes.extend(item.steps)
         kept.failure_names.extend(one.step for one in item.outputs if one.is_failure)
-        kept.dead_letters.extend(
-            (letter.document.value, letter.failure.code) for letter in item.dead_letters
-        )
-        self.letters.extend(item.dead_letters)
+        letters = list(rejected_records.expand(item.dead_letters))
+        kept.dead_letters.extend((letter.document.value, letter.failure.code) for letter in letters)
+        self.letters.extend(letters)
 
     def _finish(self, item: Finish) -> Finish:
         self._point("before", item)

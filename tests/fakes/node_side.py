@@ -9,11 +9,13 @@ import hashlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.document import Document
-from molecule.model.encoding import payload
+from molecule.model.encoding import dead_letter_batches, payload
+from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
@@ -173,7 +175,7 @@ class NodeSide:
         self.signals = [one for one in self.signals if one.id not in body.consumed]
         self.steps += [step.step for step in body.steps]
         self.timeline += body.steps
-        self.dead_letters += body.dead_letters
+        self.dead_letters += self._separate(body.dead_letters)
 
     def _end(self, body: c.EndAttempt) -> None:
         assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
@@ -182,7 +184,27 @@ class NodeSide:
             self.baselines.update(self.submitted)
         self.steps += [step.step for step in body.steps]
         self.timeline += body.steps
-        self.dead_letters += body.dead_letters
+        self.dead_letters += self._separate(body.dead_letters)
+
+    def _separate(self, dead_letters):
+        """Yield the dead letters of a command, with each batch replaced by its members."""
+        for one in dead_letters:
+            if not one.count:
+                yield one
+                continue
+            members = dead_letter_batches.decode(self.store[one.payload.stored.digest])
+            assert len(members) == one.count
+            for member in members.values():
+                stood_at, step = decode_origin(member.origin)
+                yield c.DeadLetter(
+                    document=member.document,
+                    step=step,
+                    stood_at=stood_at,
+                    error_class=one.error_class,
+                    error_code=member.error_code,
+                    error=member.error,
+                    payload=c.Payload(inline=member.content.encode()),
+                )
 
     def results(self) -> tuple[Document, ...]:
         """Return the result documents of the finished execution."""
@@ -286,6 +308,7 @@ class Owners:
             attempt=self.attempt_number,
             careful=self.is_careful,
             batches=self.batches,
+            rules=RULES_VERSION,
             may_repeat=self.batches and self.attempts > 1,
             version="v1",
             environment="test",

@@ -1,7 +1,13 @@
 """Format the dead letters of an execution as one CSV or JSON Lines file."""
 
+import gzip
+import heapq
+import io
 import re
-from collections.abc import Iterable, Mapping
+from codecs import BOM_UTF8
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
+from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component.formats.delimited.layout import CsvLayout
@@ -11,28 +17,74 @@ from molecule.model.encoding import lossless_json
 _COLUMNS: Final = ("record_number", "step", "error_code", "reason", "dead_letter")
 _POSITION: Final = re.compile(r"(?:.*\.)?([0-9]{1,18})")
 """A document id that ends in the document's zero-based position among its siblings."""
+_LAYOUT: Final = CsvLayout(escape_formulas="strict")
+_CHUNK_ROWS: Final = 1_000
+
+_Order = list[list[int | str]]
 
 
-def to_json_lines(dead_letters: Iterable[Mapping[str, Any]]) -> bytes:
-    """Return one line per rejected row, with the row itself in the field `row`."""
-    return b"".join(lossless_json.dumps(record) + b"\n" for record in _records(dead_letters))
+class RejectedRowsFile:
+    """Collects pages of dead letters as sorted, compressed runs, and merges them into a file."""
+
+    def __init__(self) -> None:
+        self.size_bytes = 0
+        """The memory that the runs take."""
+        self._runs: list[bytes] = []
+        self._first_uses: dict[str, tuple[_Order, int]] = {}
+        """The earliest row that has each field, and the field's position in that row."""
+
+    def add(self, dead_letters: Iterable[Mapping[str, Any]]) -> None:
+        """Add a page, in any order."""
+        entries = [(_source_order(one), record) for one in dead_letters for record in _records(one)]
+        entries.sort(key=itemgetter(0))
+        first_uses = self._first_uses
+        for order, record in entries:
+            for position, name in enumerate(_fields(record["row"])):
+                if name not in first_uses or order < first_uses[name][0]:
+                    first_uses[name] = (order, position)
+        self._runs.append(gzip.compress(_lines(entries), 1))
+        self.size_bytes += len(self._runs[-1])
+
+    def json_lines(self) -> Iterator[bytes]:
+        """Yield one line per rejected row, with the row itself in the field `row`."""
+        return map(_lines, self._chunks())
+
+    def csv(self) -> Iterator[bytes]:
+        """Yield one record per rejected row, with a column for each field that any row has."""
+        fields = sorted(self._first_uses, key=self._first_uses.__getitem__)
+        names = [*_COLUMNS, *map(_column, fields)]
+        header = format_csv(names, [], _LAYOUT)
+        # The byte order mark makes Excel read UTF-8.
+        yield BOM_UTF8 + header.encode(errors="backslashreplace")
+        for records in self._chunks():
+            text = format_csv(names, list(map(_csv_row, records)), _LAYOUT)
+            yield text.removeprefix(header).encode(errors="backslashreplace")
+
+    def _chunks(self) -> Iterator[list[dict[str, Any]]]:
+        merged = heapq.merge(*map(_read_run, self._runs), key=itemgetter(0))
+        while records := [record for _, record in islice(merged, _CHUNK_ROWS)]:
+            yield records
 
 
-def to_csv(dead_letters: Iterable[Mapping[str, Any]]) -> bytes:
-    """Return one record per rejected row, with a column for each field that any row has."""
-    rows = []
-    for record in _records(dead_letters):
-        value = record.pop("row")
-        fields = value if isinstance(value, dict) else {"value": value}
-        record |= {_column(name): field for name, field in fields.items()}
-        rows.append({name: _cell(field) for name, field in record.items()})
-    names = dict.fromkeys((*_COLUMNS, *(name for row in rows for name in row)))
-    text = format_csv(list(names), rows, CsvLayout(escape_formulas="strict"))
-    # The byte order mark makes Excel read UTF-8.
-    return text.encode("utf-8-sig", errors="backslashreplace")
+def _lines(values: Iterable[Any]) -> bytes:
+    return b"".join(lossless_json.dumps(value) + b"\n" for value in values)
 
 
-def _records(dead_letters: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def _read_run(run: bytes) -> Iterator[Any]:
+    with gzip.open(io.BytesIO(run)) as lines:
+        yield from map(lossless_json.loads_stored, lines)
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    return value if isinstance(value, dict) else {"value": value}
+
+
+def _csv_row(record: dict[str, Any]) -> dict[str, str]:
+    record |= {_column(name): field for name, field in _fields(record.pop("row")).items()}
+    return {name: _cell(field) for name, field in record.items()}
+
+
+def _records(dead_letter: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {
             "record_number": _record_number(dead_letter["document"]),
@@ -42,15 +94,14 @@ def _records(dead_letters: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
             "dead_letter": dead_letter["id"],
             "row": document.get("value"),
         }
-        for dead_letter in sorted(dead_letters, key=_source_order)
         for document in dead_letter["documents"] or [{}]
     ]
 
 
-def _source_order(dead_letter: Mapping[str, Any]) -> list[tuple[int, str]]:
+def _source_order(dead_letter: Mapping[str, Any]) -> _Order:
     """Order ids by their numbers: a shorter number is smaller."""
     parts = f"{dead_letter['document']}..{dead_letter['id']}".split(".")
-    return [(len(part), part) for part in parts]
+    return [[len(part), part] for part in parts]
 
 
 def _record_number(document: str) -> int | None:

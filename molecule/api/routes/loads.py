@@ -2,10 +2,11 @@
 
 import asyncio
 import re
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from fastapi import APIRouter, Request
-from starlette.responses import Response
+from starlette.responses import Response, StreamingResponse
 
 from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
@@ -51,46 +52,42 @@ def router(api: ApiContext) -> APIRouter:
         form = query_parameters.validate(request, _FORMAT, limits=api.limits).get("format", "csv")
         if form not in _MEDIA_TYPES:
             raise InvalidInput(f"format must be csv or jsonl, not {form!r}")
-        dead_letters = await _read_all(api, request, execution)
+        content = await _read_file(api, request, execution, form)
         name = re.sub(r"[^\w-]", "_", execution, flags=re.ASCII)
         headers = {
             "content-disposition": f'attachment; filename="rejected-{name}.{form}"',
             "cache-control": "no-store",
         }
-        content = await asyncio.to_thread(_format, dead_letters, form)
-        return Response(content, headers=headers, media_type=_MEDIA_TYPES[form])
+        return StreamingResponse(content, headers=headers, media_type=_MEDIA_TYPES[form])
 
     return routes
 
 
-async def _read_all(api: ApiContext, request: Request, execution: str) -> list[Any]:
-    dead_letters: list[Any] = []
+async def _read_file(
+    api: ApiContext, request: Request, execution: str, form: str
+) -> Iterator[bytes]:
+    # Importing the CSV writer would slow down the start of every gateway.
+    from molecule.api.http.rejected_rows_file import RejectedRowsFile
+
+    file = RejectedRowsFile()
     query: dict[str, str] = {}
-    size_bytes = 0
     while True:
         reply = await api.fetch(
             request, LIST_REJECTED_ROWS, name=execution, query=query, fresh=True
         )
-        page, size_bytes = lossless_json.loads_stored(reply.json), size_bytes + len(reply.json)
+        page = lossless_json.loads_stored(reply.json)
         if "payloads" in page.get("withheld", ()):
             raise Forbidden(
                 "downloading rejected rows needs `payloads` in the site's setting `site.share`; "
                 "repeat the request at the site"
             )
-        if size_bytes > _FILE_MIB_MAX << 20:
+        await asyncio.to_thread(file.add, page["items"])
+        if file.size_bytes > _FILE_MIB_MAX << 20:
             raise InvalidInput(
-                f"the dead letters of {execution} exceed {_FILE_MIB_MAX} MiB, the limit for one "
-                f"file; list them with `molecule deadletter list --execution {execution}`"
+                f"the dead letters of {execution} exceed {_FILE_MIB_MAX} MiB when compressed, "
+                "the limit for one file; list them with "
+                f"`molecule deadletter list --execution {execution}`"
             )
-        dead_letters += page["items"]
         if not page["next"]:
-            return dead_letters
+            return file.csv() if form == "csv" else file.json_lines()
         query = {"cursor": page["next"]}
-
-
-def _format(dead_letters: list[Any], form: str) -> bytes:
-    # Importing the CSV writer would slow down the start of every gateway.
-    from molecule.api.http import rejected_rows_file
-
-    write = rejected_rows_file.to_csv if form == "csv" else rejected_rows_file.to_json_lines
-    return write(dead_letters)

@@ -74,6 +74,8 @@ FIELDS: Final[dict[str, int]] = {
     "EndAttempt.resume_point": 8,
     "SubmitExecution.resume": 8,
     "VolatileRecord.caught_errors": 8,
+    "DeadLetter.count": 9,
+    "EraseData.batches": 9,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

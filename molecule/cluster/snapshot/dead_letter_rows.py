@@ -25,6 +25,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         environment=letter.environment,
         process=letter.process,
         edit=row_codec.encode_summary(letter.edit),
+        members=letter.members.to_bytes((letter.members.bit_length() + 7) // 8, "little"),
     ).SerializeToString(deterministic=True)
 
 
@@ -43,6 +44,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         environment=row.environment,
         process=row.process,
         edit=row_codec.decode_summary(row.edit),
+        members=int.from_bytes(row.members, "little"),
     )
 
 

@@ -95,6 +95,8 @@ class DeadLetterRow:
     """The step whose input is the stored document; empty if unknown. The step that failed (`step`)
     may be nested inside it.
     """
+    count: int = 1
+    """The number of dead letters, if the row is a batch."""
 
 
 class Transition(NamedTuple):

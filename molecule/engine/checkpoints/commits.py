@@ -36,11 +36,12 @@ from molecule.engine.state.document_lists import in_input_order, merge_in_order,
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates
-from molecule.model.document import Document
+from molecule.model.document import Document, count_documents
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.settings.limits import FEW_DEAD_LETTERS
 
 _RESUMABLE_STATES: Final = frozenset(
     {ExecutionState.IN_DOUBT, ExecutionState.WAITING, ExecutionState.COMPENSATION_FAILED}
@@ -244,6 +245,8 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     allowed = _allowed_failures(run) if run.documents_failed else 0
     if run.documents_failed > allowed and not run.facts.part_of:
         return ExecutionState.FAILED, _too_many_failed(run, allowed), 0
+    if failure := _too_many_rejected(run):
+        return ExecutionState.FAILED, failure, 0
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
     invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
@@ -260,6 +263,22 @@ def _too_many_failed(run: Run, allowed: int) -> Failure:
     return Failure(ErrorClass.DATA, "max_failed", message, cause.step)
 
 
+def _too_many_rejected(run: Run) -> Failure | None:
+    """Return a failure if the dead letters that `max_failed` ignores are too large a share."""
+    count = run.dead_letter_count - run.documents_failed
+    if count <= FEW_DEAD_LETTERS or run.facts.part_of:
+        return None
+    total = max(run.failure_share.longest, count_documents(run.inputs), count)
+    percent = run.limits.dead_letters_percent_max
+    if count * 100 <= total * percent:
+        return None
+    message = (
+        f"{count} of {total} documents became dead letters, which is more than {percent}% "
+        "(dead_letters_percent_max); each dead letter has its own error"
+    )
+    return Failure(ErrorClass.LIMIT, "dead_letters", message)
+
+
 def _first_paused(run: Run) -> Effects | Paused | None:
     """Return the paused frame that is due first; frames without a due time come last."""
     dues = {frame: waits.due_ms(run, frame) for frame in run.paused}
@@ -270,10 +289,10 @@ def _first_paused(run: Run) -> Effects | Paused | None:
 def _allowed_failures(run: Run) -> int:
     definition = run.process.definition
     bound = definition.options.max_failed
-    if bound.percent is None or run.failure_share is None:
+    if bound.percent is None:
         return bound.count
     total = run.failure_share.total(
-        definition.steps, inputs=len(run.inputs), failed=run.documents_failed
+        definition.steps, inputs=count_documents(run.inputs), failed=run.documents_failed
     )
     return int(total * Fraction(str(bound.percent)) / 100)
 

@@ -109,7 +109,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["caught_errors"] = run.caught_errors
     if run.written.listed:
         tree["written"] = writer.documents(run.written.listed)
-    if run.failure_share is not None:
+    if run.keeps_failure_share:
         tree["failure_share"] = run.failure_share.encode()
     if run.pinned_values:
         tree["environment_values"] = writer.documents(run.pinned_values)
@@ -185,7 +185,7 @@ def restore(
     if load_progress.FIELD in tree:
         run.load = LoadProgress(**tree[load_progress.FIELD])
     run.caught_errors = tree.get("caught_errors", 0)
-    if run.failure_share is not None and "failure_share" in tree:
+    if "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])
     stored_quotes.add(run, tree)
     run.pinned_values = reader.documents(tree.get("environment_values", []))

@@ -18,14 +18,17 @@ _BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
 """Bounds the copies, because each of a thousand dead letters may have the same large parent."""
 
 
-def attach(run: Run, sequence: Sequence, document: Document) -> Document:
+def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) -> Document:
     """Return the document with its parent as a property, if the process reads `$parent`."""
     if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
     parent = step_contexts.names(run, sequence, document).parent
     if parent is None or parent is NOT_KEPT or isinstance(parent, Stored):
         return document
-    run.parent_bytes += len(payload.encode_value(parent))
+    size_bytes = len(payload.encode_value(parent))
+    run.parent_bytes += size_bytes * copies
+    if run.parent_bytes - size_bytes > _BYTES_PER_ATTEMPT_MAX:
+        return document
     return replace(document, properties={**document.properties, _PROPERTY: parent})
 
 

@@ -8,11 +8,13 @@ from collections.abc import Sequence as SequenceOf
 from dataclasses import replace
 from typing import Any
 
+from molecule.component import failed_records
 from molecule.component.contract import FailedRecord
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.flow import body_retries, dead_letter_parents, error_catching
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
+from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Effects, Scope, Sequence
 from molecule.engine.state.run_state import Run
@@ -23,6 +25,7 @@ from molecule.model.field_types import (
     FieldTypes,
     nest,
 )
+from molecule.model.naming.ids import DocumentId
 
 OUTPUT_ERROR_CODE = "output"
 """The error code of a step that succeeded but whose result cannot be stored in the document."""
@@ -134,23 +137,35 @@ def apply_on_error(
 
 
 def dead_letter_records(
-    run: Run, sequence: Sequence, document: Document, records: SequenceOf[FailedRecord]
+    run: Run, sequence: Sequence, document: Document, records: Iterable[FailedRecord]
 ) -> None:
     """Dead-letter the rejected records of a batch, unless `on_error` is `drop`.
 
     The other records are already written, so `on_error: fail` counts as `fail_document`.
     """
     node = sequence.steps[sequence.index]
-    if node.on_error is OnError.DROP:
-        run.count_caught(node, len(records))
-        return
+    is_dropped = node.on_error is OnError.DROP
     counts = node.on_error in (OnError.FAIL, OnError.FAIL_DOCUMENT)
-    for record in records:
-        failure = Failure(ErrorClass.DATA, record.code, record.message, node.path)
-        child = document.child(record.position, record.value)
+    for block in failed_records.in_blocks(records):
+        record, parent, stood_at = block.first, document, node.path
+        is_unread = record.code == failed_records.BAD_RECORD
+        if is_unread:
+            # The records that were read have consecutive ids, from which effect keys derive.
+            parent = replace(document, id=DocumentId(f"{document.id}.unread"))
+            # A corrected record joins them at the next step, instead of repeating the read.
+            stood_at = next((step.path for step in sequence.steps[sequence.index + 1 :]), "")
+            mark_missing(sequence, is_wanted=is_dropped)
+            run.register_parent(sequence, document)
+            run.count_output(node, block.count)
+        if is_dropped:
+            run.count_caught(node, block.count)
+            continue
+        run.failure_share.note_records(record.position + block.count)
+        child = parent.child(record.position, record.value)
         run.note_failure(node, child, None)
-        rejected = dead_letter_parents.attach(run, sequence, child)
-        run.dead_letter(rejected, failure, stood_at=node.path, counts=counts)
+        rejected = dead_letter_parents.attach(run, sequence, child, block.count)
+        failure = rejected_records.failure_of(record, node.path)
+        run.dead_letter(rejected, failure, stood_at=stood_at, counts=counts, records=block)
         body_retries.on_dead_letter(sequence, child)
 
 

@@ -115,7 +115,7 @@ def pack_result(
         "ended": run.has_ended,
         "failure": failure.to_dict() if failure is not None else None,
     }
-    if run.failure_share is not None:
+    if run.keeps_failure_share:
         head["failure_share"] = run.failure_share.encode()
     if run.caught_errors:
         head["caught_errors"] = run.caught_errors
@@ -171,7 +171,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
         return outcome if isinstance(outcome, Failure) else purged
     header, rest = signal.result[0].value, list(signal.result[1:])
     run.documents_failed += header["failed"]
-    if run.failure_share is not None and "failure_share" in header:
+    if "failure_share" in header:
         run.failure_share.add(header["failure_share"])
     stored_quotes.add(run, header)
     run.caught_errors += header.get("caught_errors", 0)

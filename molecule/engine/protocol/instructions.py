@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from molecule.component.contract import Request, StepContext
+from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.component.streaming_split import Cursor
 from molecule.definition.process.model import StepNode
@@ -79,6 +80,13 @@ class FailedDocument:
     document: Document
     failure: Failure
     stood_at: str
+    records: RecordBlock | None = None
+    """If set, this is the first of these records and stands for all; see `rejected_records.py`."""
+
+    @property
+    def count(self) -> int:
+        """The number of dead letters."""
+        return self.records.count if self.records else 1
 
 
 @dataclass(frozen=True, slots=True)

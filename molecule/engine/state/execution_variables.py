@@ -63,11 +63,14 @@ class ExecutionVariables:
         unknown = dict.fromkeys(sorted(self.definition.names - set(packed["unset"])), UNKNOWN)
         return replace(self.current, variables=unknown | packed["values"], sizes=None)
 
-    def attach(self, document: Document, step: str) -> Document:
+    def attach(self, document: Document, step: str, copies: int = 1) -> Document:
         """Return a dead letter's document with the variables, for a redrive from `step`."""
         is_full = self._dead_letter_bytes > _DEAD_LETTER_BYTES_PER_ATTEMPT_MAX
         if is_full or not self.definition.names:
             return document
         packed = {"step": step, **self.pack()}
-        self._dead_letter_bytes += len(payload.encode_value(packed))
+        size_bytes = len(payload.encode_value(packed))
+        self._dead_letter_bytes += size_bytes * copies
+        if self._dead_letter_bytes - size_bytes > _DEAD_LETTER_BYTES_PER_ATTEMPT_MAX:
+            return document
         return replace(document, properties={**document.properties, DEAD_LETTER_PROPERTY: packed})

@@ -1,4 +1,4 @@
-"""Count documents per step, so that a `max_failed` percentage refers to the right total.
+"""Count documents per step, so that a percentage of failed documents refers to the right total.
 
 A failed document is a share of the longest list that it was part of: the input, or the output of an
 earlier step such as `split`. A step that combines documents starts again with its own output.
@@ -19,6 +19,19 @@ class FailureShare:
 
     output: Counter[str] = field(default_factory=Counter)
     failed: Counter[str] = field(default_factory=Counter)
+    unread: Counter[str] = field(default_factory=Counter)
+    """The records that each step could not parse. They are part of its output, not its input."""
+    records: int = 0
+    """The most records that one request is known to have had."""
+
+    @property
+    def longest(self) -> int:
+        """The most documents or records that one step has handled."""
+        return max(self.records, 0, *self.output.values())
+
+    def note_records(self, count: int) -> None:
+        """Record that a request had at least this many records."""
+        self.records = max(self.records, count)
 
     def total(self, steps: Iterable[StepNode], *, inputs: int, failed: int) -> Fraction:
         """Return the document count to divide `failed` by, for a percentage in `max_failed`.
@@ -26,7 +39,8 @@ class FailureShare:
         Failures without a step, as in a checkpoint of an earlier release, count against the inputs.
         """
         inputs = max(inputs, 1)
-        share = Fraction(failed - self.failed.total(), inputs) + self._share(steps, inputs, inputs)
+        without_step = failed - self.failed.total() - self.unread.total()
+        share = Fraction(without_step, inputs) + self._share(steps, inputs, inputs)
         return failed / share if share else Fraction(inputs)
 
     def _share(self, steps: Iterable[StepNode], inputs: int, longest: int) -> Fraction:
@@ -42,6 +56,7 @@ class FailureShare:
             if step.path in self.output:
                 combines = any(s.spec.per == "list" and not s.spec.keeps for s in step.all_steps())
                 longest = max(inputs if combines else longest, self.output[step.path])
+            share += Fraction(self.unread[step.path], longest)
         return share
 
     def encode(self) -> dict[str, Any]:
@@ -49,9 +64,13 @@ class FailureShare:
         return {
             "output": list(map(list, self.output.items())),
             "failed": list(map(list, self.failed.items())),
+            "unread": list(map(list, self.unread.items())),
+            "records": self.records,
         }
 
     def add(self, encoded: Mapping[str, Any]) -> None:
         """Add counts that `encode` returned."""
         self.output.update(dict(encoded["output"]))
         self.failed.update(dict(encoded["failed"]))
+        self.unread.update(dict(encoded.get("unread", ())))
+        self.note_records(encoded.get("records", 0))

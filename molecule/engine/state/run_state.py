@@ -9,9 +9,10 @@ from collections import deque
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
 from molecule.component.contract import Request
+from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
@@ -55,6 +56,10 @@ from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
 from molecule.model.runtime import document_samples, failed_steps
+from molecule.model.settings.limits import FEW_DEAD_LETTERS
+
+_DEAD_LETTERS_PER_COMMIT: Final = 5_000
+"""A commit is requested at this many unsent dead letters, to bound their memory."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +90,8 @@ class ExecutionFacts:
     """Whether to report the document and the request with which a step fails."""
     keeps_resume_point: bool = False
     """Whether to report a `ResumePoint` if the execution fails."""
+    batches_dead_letters: bool = True
+    """Whether the cluster can store dead letters in batches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,8 +240,7 @@ class Run:
         self.sequence, self.wants_commit = 0, False
         self.note_count, self.dead_letter_count = 0, 0
         self.documents_failed = 0
-        has_percentage = process.definition.options.max_failed.percent is not None
-        self.failure_share = FailureShare() if has_percentage else None
+        self.failure_share = FailureShare()
         self.quoted: dict[str, str] = {}
         """The secrets that replies have contained, with the names of their credentials."""
         self.stored_quotes: dict[str, str] = {}
@@ -339,7 +345,7 @@ class Run:
         """Complete the sequence's current step with `documents` as its output."""
         if self.observer is not None:
             self.observer.step_completed(sequence.steps[sequence.index], documents, self.variables)
-        if self.failure_share is not None and not self._is_counted_elsewhere(sequence):
+        if not self._is_counted_elsewhere(sequence):
             self.count_output(sequence.steps[sequence.index], count_documents(documents))
         if self._sampled is not None:
             self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
@@ -358,9 +364,8 @@ class Run:
         return isinstance(block, Foreach) and block.is_spread
 
     def count_output(self, node: StepNode, count: int) -> None:
-        """Count documents that a step has output, for a `max_failed` percentage."""
-        if self.failure_share is not None:
-            self.failure_share.output[node.path] += count
+        """Count documents that a step has output, for the percentage that has failed."""
+        self.failure_share.output[node.path] += count
 
     def _sample(self, sampled: set[str], step: str, documents: DocumentList) -> None:
         """Add to a step's sample until it is first sent, so that a long loop sends it only once."""
@@ -506,18 +511,48 @@ class Run:
         if not node.config.in_verify:
             self.caught_errors += count
 
+    @property
+    def keeps_failure_share(self) -> bool:
+        """Whether a later attempt or the parent may need the counts in `failure_share`."""
+        has_percentage = self.process.definition.options.max_failed.percent is not None
+        return has_percentage or self.failure_share.longest > 1
+
+    @property
+    def dead_letters_left(self) -> int:
+        """The number of further dead letters that will not stop the execution."""
+        return max(self._dead_letters_max - self.dead_letter_count, 0)
+
+    @property
+    def _dead_letters_max(self) -> int:
+        allowed = self.limits.dead_letters_per_execution_max
+        if self.facts.batches_dead_letters:
+            return allowed
+        is_default = allowed == Limits.model_fields["dead_letters_per_execution_max"].default
+        return FEW_DEAD_LETTERS if is_default else allowed
+
     def dead_letter(
-        self, document: Document, failure: Failure, *, stood_at: str, counts: bool
+        self,
+        document: Document,
+        failure: Failure,
+        *,
+        stood_at: str,
+        counts: bool,
+        records: RecordBlock | None = None,
     ) -> None:
-        """Queue a dead letter, or fail the execution if that would exceed the limit."""
-        if self.count_dead_letters(1, failure.step, latest=failure):
+        """Queue a dead letter, or one for each of `records`; over the limit, fail the execution."""
+        count = records.count if records else 1
+        if self.count_dead_letters(count, failure.step, latest=failure):
             if self.variables is not None:
-                document = self.variables.attach(document, stood_at)
-            self.unsent.dead_letters.append(FailedDocument(document, failure, stood_at))
+                document = self.variables.attach(document, stood_at, count)
+            self.unsent.dead_letters.append(FailedDocument(document, failure, stood_at, records))
+            if len(self.unsent.dead_letters) >= _DEAD_LETTERS_PER_COMMIT:
+                self.wants_commit = True
             self.keep_failure(failure.step)
-            self.documents_failed += counts
-            if counts and self.failure_share is not None:
-                self.failure_share.failed[stood_at] += 1
+            self.documents_failed += count if counts else 0
+            if counts and records and stood_at != failure.step:
+                self.failure_share.unread[failure.step] += count
+            elif counts:
+                self.failure_share.failed[stood_at] += count
             if counts and self.first_failure is None:
                 # Every later checkpoint stores it, and only its message is used.
                 self.first_failure = replace(failure, response="")
@@ -525,7 +560,7 @@ class Run:
     def count_dead_letters(self, count: int, step: str, *, latest: Failure | None = None) -> bool:
         """Add to the dead letter count; over the limit, fail the execution and return False."""
         self.dead_letter_count += count
-        allowed = self.limits.dead_letters_per_execution_max
+        allowed = self._dead_letters_max
         if self.dead_letter_count <= allowed:
             return True
         message = f"more than {allowed} dead letters (dead_letters_per_execution_max)"

@@ -33,6 +33,10 @@ def _accepted_names(name: str) -> str | AliasChoices:
     return AliasChoices(name, _former_name(name)) if name in FORMER_LIMIT_NAMES else name
 
 
+FEW_DEAD_LETTERS: Final = 1_000
+"""An execution may have this many dead letters whatever their share, and without batches."""
+
+
 class Limits(Settings):
     """Limits on waits, queues, retries and sizes. A rejection names the field it exceeded."""
 
@@ -165,8 +169,12 @@ class Limits(Settings):
     """A checkpoint is written once steps have run this long in total, which limits the work that a
     crash repeats.
     """
-    dead_letters_per_execution_max: int = 1_000
-    """Dead letters of one execution."""
+    dead_letters_per_execution_max: int = 1_000_000
+    """Dead letters of one execution. The execution fails as soon as it has more."""
+    dead_letters_percent_max: int = Field(50, le=100)
+    """An execution ends as FAILED if `on_error: dead_letter` has set aside more than 1,000
+    documents, and more than this percentage of its longest list.
+    """
     intents_open_per_execution_max: int = 1_000
     """`once` effects of one execution that are in flight or in doubt."""
     undo_per_execution_max: int = 1_000

@@ -6,6 +6,7 @@ from typing import Final
 from molecule.access.grants import CLUSTER, Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import bulk_actions
 from molecule.node.access.payloads.declared_queues import DeclaredNames, DeclaredQueues
@@ -54,11 +55,12 @@ class ResourceLocator:
         return None if row is None else Resource(row.environment, row.process)
 
     async def dead_letter_row(self, name: str) -> DeadLetterRow | None:
-        """Return a stored dead letter."""
+        """Return the row of a dead letter, or that of its batch."""
         index, _, position = name.partition(".")
         if not all(part.isdecimal() and len(part) <= _ID_DIGITS_MAX for part in (index, position)):
             return None
-        return await self._store.dead_letter(int(index), int(position))
+        offset = dead_letter_batches.offset_of(int(position))
+        return await self._store.dead_letter(int(index), int(position) - offset)
 
     def deployments(self, process: str) -> list[Resource]:
         """Return the active deployments of a process, or the deleted ones if there are none."""

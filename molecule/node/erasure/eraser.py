@@ -6,8 +6,9 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.command_outcome import Applied
+from molecule.node.erasure.batch_rewriting import add_rewritten_batches
 from molecule.node.erasure.findings import Finding, Kind, Obstacle
-from molecule.node.erasure.search import Search
+from molecule.node.erasure.search import Search, Sources
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -28,8 +29,10 @@ class Result(NamedTuple):
 class Eraser:
     """Proposes the commands of an erasure."""
 
-    def __init__(self, forwarder: Forwarder, catch_up: Callable[[], Awaitable[None]]) -> None:
-        self._forwarder, self._catch_up = forwarder, catch_up
+    def __init__(
+        self, sources: Sources, forwarder: Forwarder, catch_up: Callable[[], Awaitable[None]]
+    ) -> None:
+        self._sources, self._forwarder, self._catch_up = sources, forwarder, catch_up
 
     async def erase(self, search: Search, findings: list[Finding], *, cancel: bool) -> Result:
         """Erase `findings`, which `search` has just returned, and whatever it finds afterwards."""
@@ -63,6 +66,9 @@ class Eraser:
         command.processes[:] = sorted(set(command.processes))
         for letter in command.letters:
             letter.seen_index = seen_index
+        if self._sources.state().index < seen_index:
+            await self._catch_up()  # The previous command may have rewritten the same batch.
+        await add_rewritten_batches(command, self._sources)
         commands = [c.Command(version=1, erase_data=command)]
         result = await self._forwarder.propose_with_retry(commands, within_s=_COMMIT_S)
         (outcome,) = result.outcomes

@@ -27,6 +27,7 @@ class Exporter:
 
     def __init__(self, sources: Sources, read: Read, limits: Limits) -> None:
         self._sources, self._read, self._limits = sources, read, limits
+        self._dead_letters = sources.dead_letters()
 
     async def page(self, environment: str, findings: list[Finding], cursor: str) -> ExportPage:
         """Return the person's own records that follow `cursor`."""
@@ -76,7 +77,7 @@ class Exporter:
         return data
 
     async def _dead_letter(self, name: str) -> dict[str, Any]:
-        row = await self._sources.store.dead_letter(*map(int, name.split(".")))
+        row = await self._dead_letters.one(*map(int, name.split(".")))
         if row is None:
             return {"id": name, "purged": True}
         owner = dead_letter_resolution.payload_owner(LetterId(name))

@@ -121,9 +121,9 @@ class ErasureReplay:
         for (owner, _), queue in list(state.item_queues.items()):
             for item in list(queue.items.values()) if owner == environment else ():
                 yield (item.key, *_scalars(item.value))
-        for position in await store.erasure.dead_letters_with(environment, ""):
-            if letter := await store.dead_letter(*position):
-                yield await asyncio.to_thread(_scalars, await self._sources.letter_content(letter))
+        keys = await store.erasure.dead_letters_with(environment, "")
+        async for letter in self._sources.dead_letters().stored_in(keys):
+            yield await asyncio.to_thread(_scalars, await self._sources.letter_content(letter))
 
 
 def _scalars(content: str) -> list[str]:

@@ -18,6 +18,7 @@ from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, LetterId
+from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.erasure import shared_data
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
@@ -39,6 +40,10 @@ class Sources:
     store: StateStore
     payloads: PayloadStore
     until_flushed: Callable[[], Awaitable[None]]
+
+    def dead_letters(self) -> DeadLetterReader:
+        """Return a new reader of dead letters."""
+        return DeadLetterReader(self.state, self.store, self.payloads)
 
     async def letter_content(self, row: DeadLetterRow) -> str:
         """Return the encoded document of a dead letter, or an empty string if it has none."""
@@ -199,11 +204,11 @@ class Search:
         self, obstacles: dict[str, Obstacle | None]
     ) -> AsyncIterator[Finding]:
         for name in sorted(self.known):
-            rows = await self._queries.dead_letters_of(name)
-            async for index, position, environment, process in paced(rows):
-                if environment == self.subject.environment:
+            keys = await self._queries.dead_letters_of(name)
+            async for row in self._sources.dead_letters().stored_in(keys):
+                if row.environment == self.subject.environment:
                     is_in_use = obstacles.get(name) is not None
-                    letter = f"{index}.{position}"
+                    letter, process = f"{row.log_index}.{row.position}", row.process
                     yield self._dead_letter(letter, process, name, Match.OWN, is_in_use=is_in_use)
 
     async def _other_dead_letters(self) -> AsyncIterator[Finding]:
@@ -211,12 +216,14 @@ class Search:
         subject, state = self.subject, self._sources.state()
         if not subject.key_value:
             return
-        for key in await self._queries.dead_letters_with(subject.environment, subject.key_value):
-            row = await self._sources.store.dead_letter(*key)
-            if row is None or row.execution in self.known or row.at_ms > subject.until_ms:
+        keys = await self._queries.dead_letters_with(subject.environment, subject.key_value)
+        async for row in self._sources.dead_letters().stored_in(keys):
+            if row.execution in self.known or row.at_ms > subject.until_ms:
                 continue
             content = await self._sources.letter_content(row)
             texts = (row.document, row.error, row.execution)
+            if row.inline is not None and not subject.is_mentioned(content, *texts):
+                continue
             match = await asyncio.to_thread(subject.match, row.process, content, texts)
             if match is Match.NONE:
                 continue

@@ -81,6 +81,7 @@ def run_message(
         trace=execution.trace,
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
         batches=state.rules_version >= _BATCH_RULES,
+        rules=state.rules_version,
     )
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, Protocol
 
 from molecule.cluster.rules.data import site_event_streams
+from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
@@ -60,7 +61,7 @@ class DeadLetterStore(Protocol):
     """The store of dead letters."""
 
     async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
-        """Return open dead letters, grouped as (process, error class, count, earliest time)."""
+        """Return open dead letters as (process, error class, count, earliest time, batch)."""
         ...
 
 
@@ -137,9 +138,16 @@ class ClusterMetricsCollector:
         # The query may need a temporary file for sorting. A full or failing disk must not stop the
         # node for the sake of a metric.
         with contextlib.suppress(StorageFull, DiskFailed):
-            self._open_dead_letters = (
+            rows = (
                 await self._dead_letters.unresolved_dead_letters(settled) if self._leads() else ()
             )
+            in_batches = dead_letter_resolution.open_by_batch(self._state()) if rows else {}
+            groups: dict[tuple[str, str], tuple[int, int]] = {}
+            for process, cause, singles, at_ms, batch in rows:
+                if count := in_batches.get(batch, 0) if batch else singles:
+                    total, first_ms = groups.get((process, cause), (0, at_ms))
+                    groups[process, cause] = (total + count, min(first_ms, at_ms))
+            self._open_dead_letters = [(*key, *totals) for key, totals in groups.items()]
 
     async def update(self) -> None:
         """Update the metrics from the current state."""

@@ -115,7 +115,7 @@ class NodeMetricsCollector:
         for process, kind in changes.breaches:
             metrics.deadline_breached(process, kind)
         for dead_letter in changes.dead_letters:
-            metrics.dead_letters(dead_letter.process, 1)
+            metrics.dead_letters(dead_letter.process, dead_letter.count)
         speculated = set()
         for transition in changes.transitions:
             if transition.source is None and transition.target is ExecutionState.COMPLETED:

@@ -24,6 +24,7 @@ from molecule.model.operations.dead_letters import (
 )
 from molecule.model.runtime import error_details
 from molecule.node.access import visibility
+from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
@@ -58,12 +59,17 @@ class DeadLetterQueries:
         self._state = state
         self._store = store
         self._payloads = payloads
+        self._reader = DeadLetterReader(state, store, payloads)
         self._execution = execution
         self._page_size_max = page_size_max
 
     @handles_read(LIST_DEAD_LETTERS)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
-        """Return a page of dead letter summaries, newest first."""
+        """Return a page of dead letter summaries, newest first.
+
+        With `for_bulk`, which the REST API does not offer, they come oldest first and without
+        their next steps.
+        """
         limit = execution_search.page_size(
             query, default=_DEFAULT_LIMIT, maximum=self._page_size_max
         )
@@ -77,14 +83,18 @@ class DeadLetterQueries:
         while True:
             # Fetch only as many rows as still fit, so that the store's cursor is also this page's
             # cursor.
-            page = await self._store.dead_letters(
-                store_query, cursor=cursor, limit=limit - len(items)
+            page = await self._reader.page(
+                store_query,
+                cursor=cursor,
+                limit=limit - len(items),
+                skips_resolved=wanted == "open",
             )
             for row in page.rows:
                 summary = self._summary(row)
                 is_wanted = wanted in ("", summary["state"])
                 if is_wanted and (not key or await self._has_key(row.execution, key, key_matches)):
-                    items.append(await self._with_next_step(summary, row))
+                    is_brief = "for_bulk" in query
+                    items.append(summary if is_brief else await self._with_next_step(summary, row))
             cursor, rows_left = page.cursor, rows_left - limit
             if not cursor or len(items) == limit or rows_left <= 0:
                 return {"items": items, "next": cursor or None}
@@ -95,7 +105,7 @@ class DeadLetterQueries:
         execution, cursor = await self._execution(name, {}), query.get("cursor", "")
         if parent := execution.get("part_of"):
             raise InvalidInput(f"the dead letters of {name} belong to its parent; use {parent}")
-        page = await self._store.dead_letters(
+        page = await self._reader.page(
             DeadLetterQuery(execution=name), cursor=cursor, limit=self._page_size_max
         )
         if execution["dead_letters"] and not (page.rows or cursor or page.cursor):
@@ -114,8 +124,9 @@ class DeadLetterQueries:
         index, _, number = name.partition(".")
         row = None
         if index.isdecimal() and number.isdecimal() and len(name) <= _NAME_LENGTH_MAX:
-            row = await self._store.dead_letter(int(index), int(number))
-        if row is None:
+            row = await self._reader.one(int(index), int(number))
+        # Another spelling, such as a leading zero, would be resolved separately.
+        if row is None or name != f"{row.log_index}.{row.position}":
             raise NotFound(f"there is no dead letter {name}")
         return row
 
@@ -195,6 +206,7 @@ def _resolution_view(resolution: DeadLetterRecord | None) -> dict[str, Any]:
 
 def _store_query(query: Mapping[str, str]) -> DeadLetterQuery:
     return DeadLetterQuery(
+        oldest_first="for_bulk" in query,
         process=query.get("process"),
         environment=query.get("environment"),
         execution=query.get("execution"),

@@ -19,6 +19,7 @@ from molecule.model.responses.next_steps import NextStep
 from molecule.model.runtime import document_samples, error_details, failed_steps
 from molecule.model.runtime.error_details import Details
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View
 from molecule.node.queries.source_files import SourceQueries
@@ -48,6 +49,7 @@ class NextSteps:
         sources: SourceQueries | None,
     ) -> None:
         self._state, self._store, self._payloads, self._sources = state, store, payloads, sources
+        self._dead_letters = DeadLetterReader(state, store, payloads)
         self._cache: dict[tuple[str, str], _Connections] = {}
 
     async def of_execution(
@@ -83,7 +85,9 @@ class NextSteps:
 
     async def _open_dead_letter(self, execution: str) -> DeadLetterRow | None:
         query = DeadLetterQuery(execution=execution)
-        page = await self._store.dead_letters(query, cursor="", limit=_DEAD_LETTERS_SCANNED)
+        page = await self._dead_letters.page(
+            query, limit=_DEAD_LETTERS_SCANNED, skips_resolved=True
+        )
         for row in page.rows:
             name = f"{row.log_index}.{row.position}"
             if dead_letter_resolution.find_resolved(self._state(), name) is None:

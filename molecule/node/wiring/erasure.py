@@ -28,7 +28,7 @@ class ErasureComponents:
         epoch: Callable[[], int | None],
         now_ms: Callable[[], int] = wall_ms,
     ) -> None:
-        eraser = Eraser(forwarder, barrier.catch_up)
+        eraser = Eraser(sources, forwarder, barrier.catch_up)
         self.replay = ErasureReplay(sources, records, eraser, epoch=epoch)
         self.handlers = (
             ErasureHandlers(sources, records, eraser, config=config, now_ms=now_ms),

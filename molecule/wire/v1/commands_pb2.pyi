@@ -2587,6 +2587,7 @@ class DeadLetter(_message.Message):
     ERROR_FIELD_NUMBER: _builtins.int
     PAYLOAD_FIELD_NUMBER: _builtins.int
     STOOD_AT_FIELD_NUMBER: _builtins.int
+    COUNT_FIELD_NUMBER: _builtins.int
     document: _builtins.str
     step: _builtins.str
     error_class: _builtins.str
@@ -2594,6 +2595,8 @@ class DeadLetter(_message.Message):
     error: _builtins.str
     stood_at: _builtins.str
     """The step that held the document; `step` may be nested inside it."""
+    count: _builtins.int
+    """If set, this is a batch of that many dead letters of one error class, and `payload` holds them."""
     @_builtins.property
     def payload(self) -> Global___Payload:
         """The document as it was when it failed."""
@@ -2608,10 +2611,11 @@ class DeadLetter(_message.Message):
         error: _builtins.str = ...,
         payload: Global___Payload | None = ...,
         stood_at: _builtins.str = ...,
+        count: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["payload", b"payload"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["document", b"document", "error", b"error", "error_class", b"error_class", "error_code", b"error_code", "payload", b"payload", "step", b"step", "stood_at", b"stood_at"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "error", b"error", "error_class", b"error_class", "error_code", b"error_code", "payload", b"payload", "step", b"step", "stood_at", b"stood_at"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3635,6 +3639,7 @@ class EraseData(_message.Message):
     COLLECTIONS_FIELD_NUMBER: _builtins.int
     BULK_FILTERS_FIELD_NUMBER: _builtins.int
     CANCEL_FIELD_NUMBER: _builtins.int
+    BATCHES_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     @_builtins.property
     def processes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -3658,6 +3663,8 @@ class EraseData(_message.Message):
     def cancel(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Unfinished executions to cancel, for a later command to erase."""
 
+    @_builtins.property
+    def batches(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenBatch]: ...
     def __init__(
         self,
         *,
@@ -3670,14 +3677,43 @@ class EraseData(_message.Message):
         collections: _abc.Iterable[Global___ErasedCollection] | None = ...,
         bulk_filters: _abc.Iterable[_builtins.str] | None = ...,
         cancel: _abc.Iterable[_builtins.str] | None = ...,
+        batches: _abc.Iterable[Global___RewrittenBatch] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "rows", b"rows"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["batches", b"batches", "bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "rows", b"rows"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___EraseData: _TypeAlias = EraseData  # noqa: Y015
+
+@_typing.final
+class RewrittenBatch(_message.Message):
+    """A batch of dead letters, stored again without the erased ones."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ID_FIELD_NUMBER: _builtins.int
+    PREVIOUS_DIGEST_FIELD_NUMBER: _builtins.int
+    DOCUMENT_FIELD_NUMBER: _builtins.int
+    id: _builtins.str
+    previous_digest: _builtins.str
+    @_builtins.property
+    def document(self) -> Global___DocumentRef: ...
+    def __init__(
+        self,
+        *,
+        id: _builtins.str = ...,
+        previous_digest: _builtins.str = ...,
+        document: Global___DocumentRef | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["document", b"document"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["document", b"document", "id", b"id", "previous_digest", b"previous_digest"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RewrittenBatch: _TypeAlias = RewrittenBatch  # noqa: Y015
 
 @_typing.final
 class ErasedRow(_message.Message):

@@ -932,6 +932,7 @@ class LetterRow(_message.Message):
     ACTOR_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
     EDIT_FIELD_NUMBER: _builtins.int
+    MEMBERS_FIELD_NUMBER: _builtins.int
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     PROCESS_FIELD_NUMBER: _builtins.int
     settled_at_ms: _builtins.int
@@ -944,6 +945,8 @@ class LetterRow(_message.Message):
     """Digest of the redrive request."""
     actor: _builtins.str
     reason: _builtins.str
+    members: _builtins.bytes
+    """For a batch, a little-endian bit set of the offsets that are not purged."""
     environment: _builtins.str
     process: _builtins.str
     @_builtins.property
@@ -962,12 +965,13 @@ class LetterRow(_message.Message):
         actor: _builtins.str = ...,
         reason: _builtins.str = ...,
         edit: Global___PayloadMarkRow | None = ...,
+        members: _builtins.bytes = ...,
         environment: _builtins.str = ...,
         process: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["edit", b"edit"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "body_digest", b"body_digest", "digests", b"digests", "edit", b"edit", "environment", b"environment", "execution", b"execution", "process", b"process", "reason", b"reason", "serial", b"serial", "settled_at_ms", b"settled_at_ms", "settled_index", b"settled_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "body_digest", b"body_digest", "digests", b"digests", "edit", b"edit", "environment", b"environment", "execution", b"execution", "members", b"members", "process", b"process", "reason", b"reason", "serial", b"serial", "settled_at_ms", b"settled_at_ms", "settled_index", b"settled_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

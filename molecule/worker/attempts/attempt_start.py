@@ -8,6 +8,7 @@ from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.events import OpenIntent, Started
 from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
@@ -39,6 +40,7 @@ def execution_facts(
         spreads=parent is None,
         assume=order.assume,
         batches=order.batches,
+        batches_dead_letters=order.rules >= dead_letter_batches.RULES,
         keeps_failures=keeps_failures,
         # Both need the same rules version.
         keeps_resume_point=keeps_failures and order.batches and parent is None,

@@ -143,7 +143,7 @@ class ExecutionRunner:
         self._order, self._services, self._is_durable = order, services, is_durable
         redactor, limits = services.packages.credentials.redactor, services.limits
         self._assignment = AssignmentClient(
-            services.calls, order.execution, order.token, limits, redactor
+            services.calls, order.execution, order.token, limits, redactor, rules=order.rules
         )
         self._internal_clients = InternalClients(
             self._assignment, order, services.caches, pin_ms=limits.document_pin_ms

@@ -197,7 +197,7 @@ class AttemptMetrics:
                 worker_metric_definitions.DOCUMENTS,
                 process,
                 "failed",
-                by=len(instruction.dead_letters),
+                by=sum(one.count for one in instruction.dead_letters),
             )
 
     def record_finish(self, finish: Finish) -> None:

@@ -30,7 +30,7 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import long_results, payload
+from molecule.model.encoding import dead_letter_batches, long_results, payload
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import SignalId
@@ -38,7 +38,7 @@ from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.node_client import kernel_lease, step_samples
+from molecule.worker.node_client import dead_letter_encoding, kernel_lease, step_samples
 from molecule.worker.node_client.destination_totals import SentTotals
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.security.redaction import Redactor
@@ -86,11 +86,14 @@ class AssignmentClient:
         token: int,
         limits: Limits,
         redactor: Redactor | None = None,
+        *,
+        rules: int = 0,
     ) -> None:
         self._calls = calls
         self._execution = execution
         self._token = token
         self._limits = limits
+        self._rules = rules
         self._redactor = redactor or Redactor()
         self.sent = SentTotals()
         """The requests that the next checkpoint or the end of the attempt will report."""
@@ -428,31 +431,26 @@ class AssignmentClient:
 
     async def _dead_letters(self, failed: Sequence[FailedDocument]) -> list[c.DeadLetter]:
         """Encode dead letters, inline only while their total size leaves room in the log entry."""
-        records = []
-        free_bytes = self._limits.entry_bytes_max // 4
-        for one in await self._redactor.dead_letters_async(failed):
-            content = payload.encode_documents([one.document])
-            content = error_details.attach(content, one.failure.details, self.sanitize)
-            free_bytes -= len(content)
-            if free_bytes >= 0:
-                document_payload = await self.to_payload(content)
-            else:
-                document_payload = c.Payload(stored=await self.put(content))
-            if isinstance(one.document.value, Stored):
-                document_payload.refers_to.extend(map(_reference, one.document.value.parts))
-            records.append(self._dead_letter(one, document_payload))
-        return records
-
-    def _dead_letter(self, failed: FailedDocument, document_payload: c.Payload) -> c.DeadLetter:
-        return c.DeadLetter(
-            document=failed.document.id,
-            step=failed.failure.step,
-            error_class=failed.failure.error_class.value,
-            error_code=failed.failure.code,
-            error=self.sanitize(failed.failure.message),
-            payload=document_payload,
-            stood_at=failed.stood_at,
+        if not failed:
+            return []
+        is_long = sum(one.count for one in failed) >= dead_letter_encoding.BATCH_FROM
+        pending = dead_letter_encoding.encode(
+            self._redactor.dead_letters(failed),
+            self.sanitize,
+            in_batches=is_long and self._rules >= dead_letter_batches.RULES,
         )
+        messages = []
+        free_bytes = self._limits.entry_bytes_max // 4
+        # Redacting and encoding could block the event loop for longer than the lease.
+        while encoded := await asyncio.to_thread(lambda: next(pending, None)):
+            message, content = encoded
+            free_bytes -= len(content)
+            if message.count or free_bytes < 0:
+                message.payload.stored.CopyFrom(await self.put(content))
+            else:
+                message.payload.MergeFrom(await self.to_payload(content))
+            messages.append(message)
+        return messages
 
     def sanitize(self, text: str) -> str:
         """Return `text` with secrets redacted, truncated to the length that the cluster stores."""

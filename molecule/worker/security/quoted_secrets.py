@@ -29,11 +29,20 @@ async def inspect_reply(
         if (detail := redactor.text(reply.detail)) != reply.detail:
             reply = replace(reply, detail=detail)
         is_used = step.output.mode is not OutputMode.KEEP or step.undo
-        records = [(record.value, record.message) for record in reply.failed_records]
-        data = ((reply.values, reply.upcoming) if is_used else (), records)
-        if (is_used or records) and redactor.may_occur_in(data):
+        data = (reply.values, reply.upcoming)
+        if is_used and redactor.may_occur_in(data):
             quoted |= await asyncio.to_thread(redactor.quotes, data)
+        if reply.failed_records:
+            quoted |= await asyncio.to_thread(_quotes_in_failed_records, reply, redactor)
     return reply, quoted
+
+
+def _quotes_in_failed_records(reply: Reply, redactor: Redactor) -> dict[str, str]:
+    quoted: dict[str, str] = {}
+    for record in reply.failed_records:
+        if redactor.may_occur_in(data := (record.value, record.message)):
+            quoted |= redactor.quotes(data)
+    return quoted
 
 
 async def redact_report(item: _Report, *, is_part: bool = False) -> _Report:

@@ -6,11 +6,12 @@ Invariant: all human-readable text that leaves the worker has passed through the
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, TextIO
 
 from molecule.component.contract import Reply
+from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import Failure, decode_response, encode_response
 from molecule.engine.protocol.instructions import FailedDocument, StepNote
 from molecule.model.document import Document
@@ -50,30 +51,21 @@ class Redactor(SecretMatcher):
             for note in notes
         ]
 
-    def dead_letters(self, failed: Sequence[FailedDocument]) -> Sequence[FailedDocument]:
-        """Return redacted dead letters, which users without access to the secret may read."""
+    def dead_letters(self, failed: Sequence[FailedDocument]) -> Iterator[FailedDocument]:
+        """Return each dead letter redacted, so that users without the secret may read it."""
+        separate = rejected_records.expand(failed)
         if not self._replacements:
-            return failed
-        return [
-            replace(one, document=self._document(one.document), failure=self.failure(one.failure))
-            for one in failed
-        ]
+            return separate
+        return (
+            FailedDocument(self._document(one.document), self.failure(one.failure), one.stood_at)
+            for one in separate
+        )
 
     async def notes_async(self, notes: Sequence[StepNote]) -> Sequence[StepNote]:
         """Redact timeline entries, in a thread if they are long enough to endanger the lease."""
         if not self._replacements or sum(len(one.error) + len(one.detail) for one in notes) < _LONG:
             return self.notes(notes)
         return await asyncio.to_thread(self.notes, notes)
-
-    async def dead_letters_async(
-        self, failed: Sequence[FailedDocument]
-    ) -> Sequence[FailedDocument]:
-        """Redact dead letters in a thread, because a document may be very large."""
-        return (
-            await asyncio.to_thread(self.dead_letters, failed)
-            if failed and self._replacements
-            else failed
-        )
 
     def documents(self, documents: Sequence[Document]) -> Sequence[Document]:
         """Return the documents with their values and properties redacted."""

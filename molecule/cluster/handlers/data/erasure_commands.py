@@ -25,7 +25,7 @@ from molecule.cluster.state.records.key_table import KeyTable, TableName
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import part_ids
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId, LetterId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -44,6 +44,8 @@ def erase_data(state: ClusterState, command: wire.EraseData, changes: Changes) -
         if execution.progress is not None:
             execution.progress.claims.clear()
         transitions.end(state, execution, ExecutionState.CANCELLED, changes, reason="cancelled")
+    for batch in command.batches:
+        dead_letter_resolution.rewrite_batch(state, batch, changes)
     for letter in command.letters:
         dead_letter_resolution.erase(state, letter, changes)
     for name in map(ExecutionId, command.executions):
@@ -100,10 +102,17 @@ def _validate(state: ClusterState, command: wire.EraseData) -> Rejected | None:
         or any(letter.execution in state.executions for letter in command.letters)
         # A repeated command must not count a dead letter twice against its concurrency key.
         or any(letter.seen_index < state.letters_purged_index for letter in command.letters)
+        or not all(_is_current(state, batch) for batch in command.batches)
         or any(item is not None and item.holder for item in items)
     ):
         return Rejected("erasure_outdated")
     return None
+
+
+def _is_current(state: ClusterState, batch: wire.RewrittenBatch) -> bool:
+    """Return False if the copy could bring back a dead letter that was erased in the meantime."""
+    record = state.letters.get(LetterId(batch.id))
+    return record is not None and record.digests == (batch.previous_digest,)
 
 
 def _erase_items(state: ClusterState, command: wire.EraseData, changes: Changes) -> None:

@@ -8,6 +8,7 @@ Invariant: a resolved dead letter stays resolved, even for commands that arrive 
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice, takewhile
@@ -23,6 +24,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.concurrency_key import HeldFor, KeyHold, KeyName
 from molecule.cluster.state.records.dead_letter import DeadLetterRecord
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.naming.ids import Digest, ExecutionId, LetterId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.retention_classes import RetentionClass
@@ -51,12 +53,47 @@ def is_id(text: str) -> bool:
 
 
 def record_references(
-    state: ClusterState, letter: LetterId, digests: tuple[Digest, ...], changes: Changes
+    state: ClusterState,
+    letter: LetterId,
+    digests: tuple[Digest, ...],
+    changes: Changes,
+    batch_size: int,
 ) -> None:
-    """Record the stored documents that a new dead letter references; most reference none."""
+    """Record the stored documents that a new dead letter or batch references, if any."""
     if digests and state.rules_version >= RULES:
         changes.dirty.mark("letters", letter)
-        state.letters[letter] = DeadLetterRecord(digests)
+        state.letters[letter] = DeadLetterRecord(digests, members=((1 << batch_size) - 1) << 1)
+
+
+def is_purged_member(state: ClusterState, letter: str) -> bool:
+    """Return whether an id is in the range of batches, but no batch has such a member."""
+    is_single = int(letter.partition(".")[2]) < dead_letter_batches.FIRST_NUMBER
+    if is_single or state.rules_version < dead_letter_batches.RULES:
+        return False
+    batch, offset = dead_letter_batches.locate(letter)
+    return batch not in state.letters or not state.letters[batch].has_member(offset)
+
+
+def open_by_batch(state: ClusterState) -> Counter[str]:
+    """Return the number of open dead letters in each batch."""
+    counts: Counter[str] = Counter(
+        {name: each.members.bit_count() for name, each in state.letters.items() if each.members}
+    )
+    for letter in state.resolved_letters if counts else ():
+        batch, offset = dead_letter_batches.locate(letter)
+        if offset:
+            counts[batch] -= 1
+    return counts
+
+
+def rewrite_batch(state: ClusterState, batch: wire.RewrittenBatch, changes: Changes) -> None:
+    """Replace the stored document of a batch."""
+    name = LetterId(batch.id)
+    record = state.letters[name]
+    summary = document_refs.count_references(state, changes, wire.Payload(stored=batch.document))
+    document_refs.release(state, changes, record.digests)
+    changes.dirty.mark("letters", name)
+    state.letters[name] = replace(record, digests=summary.digests)
 
 
 def find_resolved(state: ClusterState, letter: str) -> DeadLetterRecord | None:
@@ -69,7 +106,7 @@ def check_resolvable(state: ClusterState, ref: wire.LetterRef) -> Rejected | Non
     """Return a rejection if an unresolved dead letter cannot be resolved now."""
     if not is_id(ref.id):
         return Rejected("invalid", {"field": "letter"})
-    if ref.seen_index < state.letters_purged_index:
+    if ref.seen_index < state.letters_purged_index or is_purged_member(state, ref.id):
         # The dead letter may have been resolved and purged since the caller read it.
         return Rejected("stale_read", {"index": state.letters_purged_index})
     live = state.executions.get(ExecutionId(ref.execution))
@@ -152,6 +189,8 @@ def _purge_excess(state: ClusterState, changes: Changes) -> None:
 
 def erase(state: ClusterState, ref: wire.LetterRef, changes: Changes) -> None:
     """Delete a dead letter, and unblock its concurrency key as a discard would."""
+    if is_purged_member(state, ref.id):
+        return
     if find_resolved(state, ref.id) is None and (key := held_key(state, ref.execution)):
         _update_key_hold(state, key, ref.execution, changes)
     # Reject the redrives that read the dead letter earlier, because its resolution is now gone.
@@ -222,8 +261,21 @@ def _purge(state: ClusterState, letter: LetterId, changes: Changes) -> None:
     document_refs.delete_payload(
         state, changes, payload_owner(letter), slot=EDIT, summary=record.edit
     )
-    index, _, number = letter.partition(".")
-    changes.purged_dead_letters.append((int(index), int(number)))
+    batch, offset = dead_letter_batches.locate(letter)
+    if offset and batch in state.letters and state.letters[batch].members:
+        _remove_member(state, batch, offset, changes)
+    else:
+        index, _, number = letter.partition(".")
+        changes.purged_dead_letters.append((int(index), int(number)))
+
+
+def _remove_member(state: ClusterState, batch: LetterId, offset: int, changes: Changes) -> None:
+    record = state.letters[batch]
+    if members := record.members & ~(1 << offset):
+        changes.dirty.mark("letters", batch)
+        state.letters[batch] = replace(record, members=members)
+    else:
+        _purge(state, batch, changes)
 
 
 def _update_key_hold(state: ClusterState, key: KeyName, execution: str, changes: Changes) -> None:

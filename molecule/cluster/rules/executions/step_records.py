@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.effect import COMPENSATION_PREFIX
-from molecule.model.encoding import load_progress
+from molecule.model.encoding import dead_letter_batches, load_progress
 from molecule.model.naming.ids import LetterId
 from molecule.model.runtime import destination_totals, document_samples
 from molecule.wire.v1 import commands_pb2 as wire
@@ -112,7 +112,14 @@ def dead_letters_fit(
     """
     progress = execution.progress
     existing = progress.dead_letters if progress is not None and not progress.parts_started else 0
-    return existing + len(dead_letters) <= state.bounds.dead_letters_per_execution_max
+    added = sum(_batch_size(letter) or 1 for letter in dead_letters[:])
+    return existing + added <= state.bounds.dead_letters_per_execution_max
+
+
+def _batch_size(letter: wire.DeadLetter) -> int:
+    """Return the number of members of a batch, or 0 for a single dead letter."""
+    is_stored = letter.payload.HasField("stored")
+    return min(letter.count, dead_letter_batches.MEMBERS_MAX) if is_stored else 0
 
 
 def store_dead_letters(
@@ -127,9 +134,10 @@ def store_dead_letters(
     part, execution = execution, child_executions.parent_or_self(state, execution)
     changes.touch(execution)
     for letter in dead_letters:
-        ensure_progress(execution).dead_letters += 1
+        count = _batch_size(letter) or 1
+        ensure_progress(execution).dead_letters += count
         if part is not execution:
-            ensure_progress(part).dead_letters += 1
+            ensure_progress(part).dead_letters += count
         _store_dead_letter(
             state,
             letter,
@@ -163,13 +171,16 @@ def _store_dead_letter(
     state: ClusterState, letter: wire.DeadLetter, changes: Changes, **origin: str
 ) -> None:
     summary = document_refs.count_references(state, changes, letter.payload)
-    name = LetterId(f"{changes.index}.{len(changes.dead_letters)}")
-    dead_letter_resolution.record_references(state, name, summary.digests, changes)
-    state.totals["dead_letters"] += 1
+    number, batch_size = len(changes.dead_letters), _batch_size(letter)
+    if batch_size:
+        number = dead_letter_batches.batch_number(number)
+    name = LetterId(f"{changes.index}.{number}")
+    dead_letter_resolution.record_references(state, name, summary.digests, changes, batch_size)
+    state.totals["dead_letters"] += batch_size or 1
     changes.dead_letters.append(
         DeadLetterRow(
             index=changes.index,
-            number=len(changes.dead_letters),
+            number=number,
             at_ms=changes.at_ms,
             document=letter.document,
             step=letter.step,
@@ -178,6 +189,7 @@ def _store_dead_letter(
             error=truncate(state, letter.error),
             payload=letter.payload.SerializeToString(deterministic=True),
             stood_at=letter.stood_at,
+            count=batch_size or 1,
             **origin,
         )
     )

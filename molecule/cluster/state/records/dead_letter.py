@@ -14,7 +14,7 @@ NO_EXECUTION: Final = ExecutionId("")
 
 @dataclass(frozen=True, slots=True)
 class DeadLetterRecord:
-    """A dead letter that is resolved, or that is open and references stored documents."""
+    """A resolved dead letter, an open one that references stored documents, or a batch."""
 
     digests: tuple[Digest, ...] = ()
     settled_at_ms: int = 0
@@ -33,6 +33,12 @@ class DeadLetterRecord:
     environment: str = ""
     process: str = ""
     """The process of a resolved dead letter; empty under older rules versions."""
+    members: int = 0
+    """For a batch of dead letters, a bit for the offset of each member that is not purged."""
+
+    def has_member(self, offset: int) -> bool:
+        """Return whether this is a batch whose member at `offset` is not purged."""
+        return bool(self.members >> offset & 1)
 
     @property
     def is_resolved(self) -> bool:

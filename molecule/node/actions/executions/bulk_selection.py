@@ -8,11 +8,12 @@ preserves the order within each concurrency key.
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.operations.base import ReadOperation
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS
 from molecule.model.operations.executions import GET_REPEATS, LIST_EXECUTIONS
 from molecule.model.runtime import bulk_actions
@@ -20,6 +21,7 @@ from molecule.node.operation_handlers import Read, View
 from molecule.node.queries.executions.past_effects import read_past_effects
 
 _SCANNED_MAX: Final = 50_000
+_DEAD_LETTERS_SCANNED_MAX: Final = 1_000_000
 _SAMPLES: Final = 5
 _INSPECTED_MAX: Final = 1_000
 """How many executions the plan of a retry checks for effects."""
@@ -39,6 +41,8 @@ class Selection:
     """The result of a filter. The counts cover all matches; `items` lists those to process."""
 
     matching: int = 0
+    is_partial: bool = False
+    """Whether the search ended early, so that more items may match."""
     items: list[str] = field(default_factory=list)
     samples: list[View] = field(default_factory=list)
     kinds: Counter[tuple[str, ...]] = field(default_factory=Counter)
@@ -99,25 +103,49 @@ async def select_items(
         "state": "open" if is_for_dead_letters else _state_filter(action, filters.get("state", ""))
     }
     query |= {"limit": str(page_size)}
-    search = LIST_DEAD_LETTERS if is_for_dead_letters else LIST_EXECUTIONS
-    selection, scanned = Selection(), 0
-    while True:
-        page = await read(search, "", query)
-        for view in page["items"]:
+    if is_for_dead_letters:
+        return await _select_dead_letters(read, query, filters, items_max)
+    selection = Selection()
+    async for _, views in _pages(read, LIST_EXECUTIONS, query, _SCANNED_MAX):
+        for view in views:
             if _matches(view, filters):
-                _add_match(selection, view)
-        scanned += len(page["items"])
-        if not page["next"]:
-            break
-        if scanned >= _SCANNED_MAX:
-            raise Conflict(
-                f"the search returned more than {_SCANNED_MAX} items: narrow the filter, "
-                "for example by time"
-            )
-        query["cursor"] = page["next"]
+                _add_match(selection, view, is_oldest=True)  # They arrive newest first.
     selection.items = selection.items[::-1][:items_max]
     selection.samples = selection.samples[::-1]
     return selection
+
+
+async def _select_dead_letters(
+    read: Read, query: dict[str, str], filters: Mapping[str, str], items_max: int
+) -> Selection:
+    """Select the oldest matches. One load may leave more of them than can be counted in time."""
+    selection, query = Selection(), {**query, "for_bulk": "true"}
+    async for has_more, views in _pages(read, LIST_DEAD_LETTERS, query, _DEAD_LETTERS_SCANNED_MAX):
+        for view in views:
+            if _matches(view, filters):
+                _add_match(selection, view, is_oldest=False)
+        if has_more and selection.matching >= _SCANNED_MAX:
+            selection.is_partial = True
+            break
+    del selection.items[items_max:]
+    return selection
+
+
+async def _pages(
+    read: Read, search: ReadOperation, query: dict[str, str], scanned_max: int
+) -> AsyncIterator[tuple[bool, list[View]]]:
+    """Yield whether another page follows, and the items of each page."""
+    scanned = 0
+    while scanned < scanned_max:
+        page = await read(search, "", query)
+        yield bool(page["next"]), page["items"]
+        if not page["next"]:
+            return
+        scanned += len(page["items"])
+        query = {**query, "cursor": page["next"]}
+    raise Conflict(
+        f"the search returned more than {scanned_max} items: narrow the filter, for example by time"
+    )
 
 
 async def add_past_effects(read: Read, selection: Selection) -> None:
@@ -179,7 +207,7 @@ def _matches(view: View, filters: Mapping[str, str]) -> bool:
     )
 
 
-def _add_match(selection: Selection, view: View) -> None:
+def _add_match(selection: Selection, view: View, *, is_oldest: bool) -> None:
     selection.matching += 1
     selection.items.append(view["id"])
     names = ("process", "environment", "state", "step", "error_code")
@@ -189,13 +217,16 @@ def _add_match(selection: Selection, view: View) -> None:
     selection.in_doubt += len(view.get("doubts", ()))
     if verifiable := sum(effect["verifiable"] for effect in view.get("doubts", ())):
         selection.verifiable[str(view.get("process"))] += verifiable
-    # Results arrive newest first, so keeping the last ones keeps the oldest.
+    if not is_oldest and len(selection.samples) == _SAMPLES:
+        return
     sample = {name: view.get(name) for name in ("id", *names, "error", "reason", "track")}
     selection.samples = [*selection.samples, sample][-_SAMPLES:]
 
 
 def plan_view(action: str, selection: Selection, options: Mapping[str, Any]) -> View:
     """Return the plan that an operator reviews before starting the action."""
+    more = f"only the oldest {selection.matching} matches were counted: repeat this for the rest"
+    remainder = [more] if selection.is_partial else []
     names = ("process", "environment", "state", "step", "error_code")
     return {
         "action": action,
@@ -206,7 +237,7 @@ def plan_view(action: str, selection: Selection, options: Mapping[str, Any]) -> 
             for kind, count in selection.kinds.most_common(_KINDS)
         ],
         "samples": selection.samples,
-        "effects": describe_consequences(action, selection, options),
+        "effects": [*describe_consequences(action, selection, options), *remainder],
     }
 
 

@@ -58,6 +58,7 @@ from molecule.wire.v1 import worker_pb2 as w
 BEGINNING: Final = "/"
 """The step name that means "start from the first step"."""
 _BAD_RECORD_CODE: Final = "bad_record"
+_TRIGGER_STEP: Final = "trigger"
 
 
 class DeadLetterActions:
@@ -187,11 +188,16 @@ class DeadLetterActions:
 
         The document keeps its id and properties.
         """
-        if row.error_code == _BAD_RECORD_CODE:
+        if row.error_code == _BAD_RECORD_CODE and row.step == _TRIGGER_STEP:
             raise WrongState(
                 f"dead letter {name} never reached a process, so it cannot be redriven "
                 f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
                 "the file or message again, then discard the dead letter"
+            )
+        if row.error_code == _BAD_RECORD_CODE and "document" not in fields:
+            raise WrongState(
+                f"dead letter {name} is a record that could not be read ({row.error}). Redrive it "
+                "with the corrected record as its document, or fix the file and discard it"
             )
         original = await self._payloads.read_row(row)
         if "document" not in fields:

@@ -1,5 +1,6 @@
 """What travels with an assignment: enough to begin, or to go on where another node stopped."""
 
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
 from molecule.model.naming.ids import ExecutionId, NodeId
 from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, NAME_LENGTH_MAX
@@ -34,6 +35,7 @@ async def test_first_delivery_carries_the_input_and_where_to_run_it(node: OneNod
         origin="e1",
         cluster_time_ms=NOW_MS,
         batches=True,
+        rules=RULES_VERSION,
     )
 
 

@@ -8,11 +8,13 @@ from urllib.parse import quote
 
 import pytest
 
+from molecule.config import Limits
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument, StepNote
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
+from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.security.redaction import RedactedStream, Redactor
 
 SECRET = 'p@ss "wörd"/+1'
@@ -119,8 +121,8 @@ async def test_long_strings_are_redacted_off_the_event_loop(
     monkeypatch.setattr(Redactor, "_redact", noted)
     failure = Failure(ErrorClass.DATA, "x", "refused")
     letter = FailedDocument(Document(DocumentId("0"), {"sent": SECRET}), failure, "a")
-    (one,) = await redactor.dead_letters_async([letter])
-    assert one.document.value == {"sent": "[credential crm-token]"}
+    (one,) = await AssignmentClient(None, "e1", 1, Limits(), redactor)._dead_letters([letter])
+    assert b'{"sent":"[credential crm-token]"}' in one.payload.inline
     note = StepNote("a", "log", 1, 1, 1, 1, detail=SECRET + "x" * 100_000)
     (result,) = await redactor.notes_async([note])
     assert result.detail.startswith("[credential crm-token]x")

@@ -1,0 +1,27 @@
+"""Turn the records that an operation rejected into dead letters."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from molecule.component.contract import FailedRecord
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import FailedDocument
+from molecule.model.effect import ErrorClass
+from molecule.model.naming.ids import DocumentId
+
+
+def failure_of(record: FailedRecord, step: str) -> Failure:
+    """Return the error of a record that `step` rejected."""
+    return Failure(ErrorClass.DATA, record.code, record.message, step, details=record.details)
+
+
+def expand(failed: Iterable[FailedDocument]) -> Iterator[FailedDocument]:
+    """Yield each dead letter separately, decompressing one block of records at a time."""
+    for one in failed:
+        if one.records is None:
+            yield one
+            continue
+        parent = replace(one.document, id=DocumentId(one.document.id.rpartition(".")[0]))
+        for record in one.records:
+            document = parent.child(record.position, record.value)
+            yield FailedDocument(document, failure_of(record, one.failure.step), one.stood_at)
