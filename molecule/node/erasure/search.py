@@ -118,7 +118,9 @@ class Search:
 
     async def _add_finished(self) -> None:
         subject, state = self.subject, self._sources.state()
-        upgrade = state.upgrades.get(retention_policy.RULES)
+        # An upgrade may have skipped the rules version that introduced the links.
+        linking = [rules for rules in state.upgrades if rules >= retention_policy.RULES]
+        upgrade = state.upgrades[min(linking)] if linking else None
         if upgrade is not None and not self._has_read_unlinked:
             rows = await self._queries.unlinked_successors(subject.environment, upgrade.at_ms)
             async for row in paced(rows):
