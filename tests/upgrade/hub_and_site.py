@@ -88,7 +88,11 @@ def restore_backup(source: Path, folder: Path, facts: dict[str, Any]) -> dict[st
     """Restore the hub's newest backup and its log into a new node, and return what that shows."""
     restored = folder / "restored"
     shutil.copytree(folder / "hub/backups", restored / "backups")
-    backup = max(path.name for path in (restored / "backups").iterdir() if path.suffix != ".log")
+    backup = max(
+        path.name
+        for path in (restored / "backups").iterdir()
+        if path.suffix not in (".log", ".ledger")
+    )
     command = f"cluster restore backups/{backup} --config config.yaml --latest"
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
         return _read_back(api, facts)
