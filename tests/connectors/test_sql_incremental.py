@@ -61,8 +61,69 @@ async def test_later_loads_read_changes_ties_and_nulls(source):
 async def test_a_lookback_finds_rows_that_were_committed_late(source):
     await source.insert((1, "10:00:00"))
     await source.ids(lookback="10m")
-    await source.insert((2, "09:50:00"), (3, "09:49:59"))
+    await source.insert((2, "09:50:00"))
     assert await source.ids(lookback="10m") == [1, 2]
+    assert await source.ids(lookback="10m") == [1, 2]
+
+
+async def test_a_late_commit_is_found_without_a_lookback(source):
+    await source.insert((1, "08:00:00"), (2, "09:00:00"), (3, "10:00:00"))
+    await source.ids()
+    await source.insert((4, "09:00:00"))
+    assert await source.ids() == [2, 3, 4]
+    assert await source.ids() == [3]
+
+
+async def test_an_outlier_hides_no_later_row(source):
+    await source.insert((1, None), (999_999, None))
+    await source.ids(cursor="id")
+    await source.insert((2, None))
+    assert await source.ids(cursor="id") == [2, 999_999]
+
+
+async def test_a_future_time_does_not_become_the_cursor(source):
+    await source.insert((1, "09:00:00"))
+    await source.run("INSERT INTO s VALUES (2, '2037-12-31 00:00:00')")
+    load = source.load()
+    assert await source.finish(load) == [1, 2]
+    assert "1 rows in the future" in str(load.node.ended)
+    await source.insert((3, "10:00:00"))
+    assert await source.ids() == [1, 2, 3]
+
+
+@pytest.mark.parametrize(("saved", "ids"), [("2026-03-01", [2]), ("2999-03-01", [1, 2])])
+async def test_a_cursor_of_the_previous_format_applies_unless_it_is_in_the_future(
+    source, saved, ids
+):
+    await source.insert((1, "09:00:00"), (2, "10:00:00"))
+    await source.ids()
+    (name,), load = source.baselines, source.load()
+    state = load.node.keep(f'{{"settings":["at",null],"value":"{saved} 10:00:00"}}'.encode())
+    source.baselines[name] = f"{state.digest} {state.size_bytes}"
+    assert await source.finish(load) == ids
+    assert await source.ids() == [2]
+
+
+async def test_a_changed_statement_reads_everything_again(source):
+    await source.insert((1, "09:00:00"), (2, "10:00:00"))
+    await source.ids()
+    assert await source.ids("SELECT *   FROM s /* all */;") == [2]
+    assert await source.ids("SELECT s.*, 1 AS more FROM s") == [1, 2]
+
+
+async def test_only_a_limit_on_the_result_is_refused(source):
+    await source.insert((1, "09:00:00"))
+    for statement in ("SELECT * FROM s LIMIT 5", "SELECT * FROM (SELECT * FROM s limit 5) t"):
+        await source.ids(statement)
+        assert "remove LIMIT" in source.outcome.error
+    assert await source.ids("SELECT s.*, (SELECT 'LIMIT 2' FROM s LIMIT 1) AS x FROM s") == [1]
+
+
+async def test_the_column_may_have_any_name(source):
+    await source.insert((1, "09:00:00"), (2, "10:00:00"))
+    statement = 'SELECT id, at AS "Geändert :am" FROM s'
+    assert await source.ids(statement, cursor="geändert :AM") == [1, 2]
+    assert await source.ids(statement, cursor="geändert :AM") == [2]
 
 
 async def test_a_long_result_saves_its_highest_number(source):
@@ -127,7 +188,6 @@ async def test_an_unsuitable_column_fails_the_first_load(source, fields, message
         ("lookback: 5m", "requires `cursor`"),
         ("cursor: at, lookback: -1", "must be a duration"),
         ("cursor: at, since: 2026-13-01", "since: must be"),
-        ("cursor: a b", "not a valid table or column name"),
     ],
 )
 async def test_invalid_settings_are_reported(fields, message):

@@ -13,6 +13,7 @@ import pytest_asyncio
 from molecule.connectors.sql.connector import Sql
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
+from molecule.triggers.watch import row_sources
 from tests.components import postgresql_server
 from tests.components.builders import a_client, performed
 from tests.components.postgresql_server import Server
@@ -392,3 +393,36 @@ async def test_rows_that_it_goes_back_to_are_taken_again(
     cluster.go_back(group, through, name=name)
     await looks(trigger, client, cluster, 2)
     assert tails(cluster) == ["N1", "N2", "N3", *again]
+
+
+@pytest.mark.parametrize("start", ["beginning", "end"])
+async def test_rows_before_an_outlier_are_submitted_once(client, database, monkeypatch, start):
+    monkeypatch.setattr(row_sources, "_RECENT_ROWS", 3)
+    await database.write("outlier", 999_999)
+    cluster, trigger = Cluster(), a_trigger("sql.watch", **PLANES, **{"from": start})
+    await looks(trigger, client, cluster, 12)
+    assert tails(cluster) == (["outlier"] if start == "beginning" else [])
+    for marks in ((1, 2, 3), (4, 6), (5,), ()):
+        cluster.executions.clear()
+        for at in marks:
+            await database.write(f"N{at}", at)
+        await looks(trigger, client, cluster, 2)
+        assert tails(cluster) == [f"N{at}" for at in marks]
+
+
+async def test_many_future_rows_hide_nothing_until_they_fail_the_trigger(
+    client, database, monkeypatch
+):
+    monkeypatch.setattr(row_sources, "_RECENT_ROWS", 1)
+    await database.run("DROP TABLE planes")
+    await database.run("CREATE TABLE planes (tail VARCHAR(20), at DATE)")
+    for tail in "ABC":
+        await database.write(tail, "'2999-01-01'")
+    cluster, trigger = Cluster(), a_trigger("sql.watch", **PLANES)
+    await looks(trigger, client, cluster, 13)
+    await database.write("D", "'1960-01-01'")
+    await looks(trigger, client, cluster, 2)
+    assert tails(cluster) == list("ABCD")
+    monkeypatch.setattr(row_sources, "_FUTURE_ROWS_MAX", 2)
+    with pytest.raises(StepError, match="more than 2 rows are in the future"):
+        await looks(trigger, client, cluster, 1)

@@ -1,7 +1,9 @@
 """The `cursor`, `lookback` and `since` settings of `sql.query`, which load only changed rows.
 
 The cursor is stored as a baseline, like the previous list of a `diff` step, so the cluster replaces
-it only when the execution completes.
+it only when the execution completes. It is stored with the number of rows for each of the highest
+values. A row that appears among those later was committed late, or follows an outlier, and the next
+load starts at that row.
 
 Invariant: the cursor that an execution submits never exceeds the rows that its query returned.
 """
@@ -9,16 +11,18 @@ Invariant: the cursor that an execution submits never exceeds the rows that its 
 import datetime as dt
 import hashlib
 import math
-import re
+import time
 import uuid
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Awaitable, Callable, Mapping
 from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.dialects.base import Dialect, check_identifier, statement_error
+from molecule.connectors.sql.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
+from molecule.connectors.sql.dialects.base import Dialect, statement_error
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.mysql.values import to_utc
 from molecule.connectors.sql.statement import Statement
@@ -33,7 +37,7 @@ FIELDS: Final = {
     "cursor": Field.text(
         "Result column for an incremental load: a timestamp, date or number that grows with every "
         "change. Only rows at or after its highest value in the last completed execution are read, "
-        "and rows in which it is null.",
+        "as well as rows in which it is null and rows that were committed late.",
         required=False,
     ),
     "lookback": Field.any(
@@ -48,32 +52,36 @@ FIELDS: Final = {
 }
 
 _BOUND: Final = "molecule_cursor"
-_NUMBER: Final = re.compile(r"-?[0-9]+(?:\.[0-9]+)?")
-_TIME: Final = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2})(?:([T ])([0-9:]{8})([0-9.:+Z-]*))?")
-_NOT_FINITE: Final = re.compile(r"-?infinity|nan|.* BC|[0-9]{5,}-.*|0000-00-00.*", re.IGNORECASE)
-"""Values that never become the cursor, because no lookback can be subtracted from them."""
+_FLOOR: Final = "molecule_floor"
+_RECENT_VALUES_MAX: Final = 2_000
+_RECENT_ROWS_MAX: Final = 100_000
+_RESET_VALUES_MIN: Final = 100
+"""If at least this many of the highest values all disappear, the source counts as reset."""
 _EMPTY: Final = payload.encode_value({})
 _DIGEST_LENGTH: Final = 32
+
+ReadRows = Callable[[Statement, Mapping[str, Any], int], Awaitable[list[dict[str, Any]] | None]]
+"""Runs a query and returns its rows, or None if there are more than the given number."""
 
 
 class Cursor:
     """The settings of an incremental load."""
 
     def __init__(self, config: Config, statement: Statement) -> None:
-        self.column = check_identifier(config.text("cursor"), "cursor")
+        self.column = config.text("cursor")
         self.since = _text(config.anything("since")) if config.has("since") else None
         self.statement = statement
         self._lookback = _text(config.anything("lookback")) if config.has("lookback") else "0"
         self._lookback_ms = durations.milliseconds(self._lookback)
-        is_number = _NUMBER.fullmatch(self._lookback) and not self._lookback.startswith("-")
+        is_number = NUMBER.fullmatch(self._lookback) and not self._lookback.startswith("-")
         if self._lookback_ms is None and not is_number:
             raise InvalidConfig("lookback: must be a duration such as 10m, or a positive number")
-        if self.since is not None and not (_NUMBER.fullmatch(self.since) or _is_time(self.since)):
+        if self.since is not None and not (NUMBER.fullmatch(self.since) or _is_time(self.since)):
             raise InvalidConfig("since: must be a number, a date or a timestamp in ISO 8601 format")
         if not statement.is_select:
             raise InvalidConfig("cursor: requires a statement that is a SELECT")
-        if any(name == _BOUND for name, _ in statement.placeholders):
-            raise InvalidConfig(f"parameters: the name {_BOUND} is reserved for `cursor`")
+        if any(name in (_BOUND, _FLOOR) for name, _ in statement.placeholders):
+            raise InvalidConfig(f"parameters: {_BOUND} and {_FLOOR} are reserved for `cursor`")
 
     @classmethod
     def of(cls, config: Config, statement: Statement) -> "Cursor | None":
@@ -89,16 +97,16 @@ class Cursor:
         """Return the lower bound for a saved cursor, in the same format."""
         if self._lookback == "0":
             return value
-        time = _TIME.fullmatch(value)
-        if (time is None) != (self._lookback_ms is None):
-            wanted = "a number" if time is None else "a duration such as 10m"
+        parts = TIME.fullmatch(value)
+        if (parts is None) != (self._lookback_ms is None):
+            wanted = "a number" if parts is None else "a duration such as 10m"
             raise statement_error(
                 f"lookback: must be {wanted}, because {self.column} holds {value}"
             )
-        if time is None:
+        if parts is None:
             bound = Decimal(value) - Decimal(self._lookback)
             return format(bound, "f") if "." in value else str(math.floor(bound))
-        day, separator, clock, rest = time.groups("")
+        day, separator, clock, rest = parts.groups("")
         start = dt.datetime.fromisoformat(f"{day}T{clock or '00:00:00'}")
         lookback = dt.timedelta(seconds=math.ceil((self._lookback_ms or 0) / 1_000))
         start -= min(lookback, start - dt.datetime.fromordinal(1))
@@ -115,64 +123,160 @@ class IncrementalLoad:
         digest = hashlib.sha256(payload.encode_value(values)).hexdigest()[:_DIGEST_LENGTH]
         self._name = f"{step}@{digest}"
         self._settings = [cursor.column, cursor.since]
+        self._column = cursor.column
+        self._now_ms = time.time_ns() // 1_000_000
         self._lower_bound: str | None = None
         self._highest: str | None = None
+        self._floor = cursor.since
+        self._recent: Counter[str] = Counter()
+        """The number of rows that have been read for each value from `_floor` on."""
+        self._saved_values = self._future_rows = 0
+        self._notes: list[str] = []
 
-    async def start(self, dialect: Dialect) -> tuple[Statement, Mapping[str, Any]]:
+    async def start(self, dialect: Dialect, read: ReadRows) -> tuple[Statement, Mapping[str, Any]]:
         """Read the saved cursor, and return the statement and values for the rows from there on."""
-        # The cluster repeats its answer for this key, so every try has the same lower bound.
+        cursor = self._cursor
+        if clause := cursor.statement.row_limit():
+            raise statement_error(
+                f"cursor: the statement's {clause} applies before the cursor does, so some rows "
+                f"would never be read; remove {clause}, because a result may have any length"
+            )
+        # The cluster repeats its answer for this key, so every try has the same saved cursor.
         saved = await self._exchange(_EMPTY, "start") or _EMPTY
         # If the query fails and the execution still completes, the cursor must stay as it was.
         await self._exchange(saved, uuid.uuid4().hex)
-        cursor, state = self._cursor, payload.decode_value(saved)
-        if state.get("settings") == self._settings:
-            self._highest = state["value"]
-        bound = cursor.since if self._highest is None else cursor.minus_lookback(self._highest)
+        state, bound = payload.decode_value(saved), cursor.since
+        if state.get("value") is not None and self._accept(state):
+            self._highest, self._column = state["value"], state.get("column", cursor.column)
+            self._floor = bound = cursor.minus_lookback(state["value"])
+            if "recent" in state:  # Release 0.4.0 saved only the highest value.
+                self._floor, self._saved_values = state["floor"], len(state["recent"])
+                bound = await self._include_late_rows(dialect, read, bound, state["recent"])
         self._lower_bound = bound
         if bound is None:
             return cursor.statement, self._values
-        is_mysql = isinstance(dialect, Mysql)
-        column = f"changed.`{cursor.column}`" if is_mysql else f'changed."{cursor.column}"'
+        column = _quoted(self._column, dialect)
         statement = cursor.statement.within(
             "SELECT * FROM (\n", f") changed WHERE {column} >= :{_BOUND} OR {column} IS NULL"
         )
-        return statement, {**self._values, _BOUND: _parameter(bound, is_mysql=is_mysql)}
+        return statement, {**self._values, _BOUND: _parameter(bound, dialect)}
+
+    def _accept(self, state: Mapping[str, Any]) -> bool:
+        """Return whether a saved cursor applies to this load. If not, note the reason."""
+        fingerprint = self._cursor.statement.fingerprint()
+        if state["settings"] != self._settings:
+            reason = "`cursor` or `since` has changed"
+        elif state.get("statement", fingerprint) != fingerprint:
+            reason = "the statement has changed"
+        elif is_future(state["value"], self._now_ms):
+            reason = "it is in the future"
+        else:
+            return True
+        self._notes.append(f"the saved cursor {state['value']} was discarded, because {reason}")
+        return False
+
+    async def _include_late_rows(
+        self, dialect: Dialect, read: ReadRows, bound: str, known: Mapping[str, int]
+    ) -> str | None:
+        """Return `bound`, or a lower one if there are unread rows before it."""
+        column = _quoted(self._column, dialect)
+        where = f"{column} < :{_BOUND}"
+        values = {**self._values, _BOUND: _parameter(bound, dialect)}
+        if self._floor is not None:
+            where += f" AND {column} >= :{_FLOOR}"
+            values[_FLOOR] = _parameter(self._floor, dialect)
+        statement = self._cursor.statement.within(
+            f"SELECT {column} AS cursor_value, COUNT(*) AS cursor_rows FROM (\n",  # noqa: S608 - quoted
+            f") changed WHERE {where} GROUP BY {column}",
+        )
+        rows = await read(statement, values, 2 * _RECENT_VALUES_MAX)
+        counts: Counter[str] = Counter()
+        for value, count in map(dict.values, rows or ()):
+            counts[_text(value)] += int(count)
+        start = self._floor if rows is None else bound
+        for value in self._in_order(counts):
+            if counts[value] > known.get(value, 0):
+                start = value
+                break
+            self._recent[value] = counts[value]
+        if start != bound:
+            self._notes.append(f"new rows appeared before the saved cursor {self._highest}")
+            self._highest = start
+        return start
 
     def observe(self, columns: Mapping[str, Column]) -> None:
         """Advance the cursor over a page of the result."""
-        column = self._cursor.column
-        if column not in columns:
-            raise statement_error(
-                f"cursor: the result has no column {column}, only {', '.join(columns)}"
-            )
-        present = [cell for cell in columns[column].values if cell is not None]
-        if present and set(map(type, present)) == {int}:
-            present = [max(present)]
-        texts = {_text(cell) for cell in present}
-        if self._highest is not None:
-            texts.add(self._highest)
-        times = list(filter(_TIME.fullmatch, texts))
-        others = [text for text in texts.difference(times) if not _NOT_FINITE.fullmatch(text)]
-        if others and columns[column].declared.startswith(("text", "character")):
-            raise statement_error(f"cursor: {column} is text; cast it to a number or a timestamp")
-        for text in others:
-            if times or not _NUMBER.fullmatch(text):
+        if self._column not in columns:
+            alike = [name for name in columns if name.casefold() == self._column.casefold()]
+            if len(alike) != 1:
                 raise statement_error(
-                    f"cursor: {column} must hold only timestamps or only numbers, "
+                    f"cursor: the result has no column {self._column}, only {', '.join(columns)}"
+                )
+            self._column = alike[0]
+        column = columns[self._column]
+        counts = Counter(_text(cell) for cell in column.values if cell is not None)
+        if column.declared.startswith(("text", "character")) and not all(
+            TIME.fullmatch(text) or NOT_FINITE.fullmatch(text) for text in counts
+        ):
+            raise statement_error(
+                f"cursor: {self._column} is text; cast it to a number or a timestamp"
+            )
+        counts.update(self._recent)
+        if self._highest is not None:
+            counts.setdefault(self._highest, 0)
+        ordered = self._in_order(counts)
+        while ordered and is_future(ordered[-1], self._now_ms):
+            self._future_rows += counts[ordered.pop()]
+        if ordered:
+            self._highest = ordered[-1]
+            self._keep_recent(ordered, counts)
+
+    def _in_order(self, texts: Counter[str]) -> list[str]:
+        """Return the finite values in ascending order. Raises `StepError` for other strings."""
+        times = list(filter(TIME.fullmatch, texts))
+        numbers = [] if times else list(filter(NUMBER.fullmatch, texts))
+        for text in texts.keys() - (times or numbers):
+            if not NOT_FINITE.fullmatch(text):
+                raise statement_error(
+                    f"cursor: {self._column} must hold only timestamps or only numbers, "
                     f"but it holds {text[:40]!r}"
                 )
-        highest = max(times, default=None) or max(others, key=Decimal, default=None)
-        if highest is not None and not _NOT_FINITE.fullmatch(highest):
-            self._highest = highest
+        # MySQL allows a zero date.
+        return sorted(text for text in times if text >= "0001") or sorted(numbers, key=Decimal)
+
+    def _keep_recent(self, ordered: list[str], counts: Counter[str]) -> None:
+        """Keep the counts of the highest values, and raise the floor if they are too many."""
+        self._recent, rows = Counter(), 0
+        for value in reversed(ordered):
+            self._recent[value], rows = counts[value], rows + counts[value]
+            is_full = len(self._recent) >= _RECENT_VALUES_MAX or rows >= _RECENT_ROWS_MAX
+            if is_full or value == self._floor:
+                self._floor = value
+                return
 
     async def finish(self) -> str:
         """Submit the new cursor, and return a description for the timeline."""
+        if self._future_rows:
+            self._notes.append(f"{self._future_rows} rows in the future did not move the cursor")
         if self._highest is not None:
             self._cursor.minus_lookback(self._highest)  # Fails now instead of in the next load.
-        state = {"settings": self._settings, "value": self._highest}
+        if self._highest is not None and self._floor is not None and not self._recent.total():
+            advice = "if it was reset, change `since` to read it again"
+            if self._saved_values >= _RESET_VALUES_MIN:
+                self._highest, advice = None, "the next load reads all rows"
+            self._notes.append(f"the source no longer has any row from {self._floor} on; {advice}")
+        state = {
+            "settings": self._settings,
+            "value": self._highest,
+            "column": self._column,
+            "statement": self._cursor.statement.fingerprint(),
+            "floor": self._floor,
+            "recent": dict(self._recent),
+        }
         await self._exchange(payload.encode_value(state), uuid.uuid4().hex)
         start = self._lower_bound or "the start"
-        return f"{self._cursor.column} from {start}, new cursor {self._highest or 'none'}"
+        summary = f"{self._column} from {start}, new cursor {self._highest or 'none'}"
+        return "; ".join((summary, *self._notes))
 
     async def _exchange(self, submitted: bytes, suffix: str) -> bytes:
         exchange = self._call.exchange_baseline
@@ -190,12 +294,17 @@ def _is_time(text: str) -> bool:
         dt.datetime.fromisoformat(text)
     except ValueError:
         return False
-    return _TIME.fullmatch(text) is not None
+    return TIME.fullmatch(text) is not None
 
 
-def _parameter(bound: str, *, is_mysql: bool) -> Any:
+def _quoted(column: str, dialect: Dialect) -> str:
+    quote = "`" if isinstance(dialect, Mysql) else '"'
+    return f"changed.{quote}{column.replace(quote, quote * 2)}{quote}"
+
+
+def _parameter(bound: str, dialect: Dialect) -> Any:
     """Return the bound as a document value. SQLite would not compare a string with a number."""
-    if _NUMBER.fullmatch(bound):
+    if NUMBER.fullmatch(bound):
         return exact_fraction(bound) if "." in bound else exact_integer(bound)
     # With a zone, MySQL would run the query twice.
-    return to_utc(bound) if is_mysql else bound
+    return to_utc(bound) if isinstance(dialect, Mysql) else bound

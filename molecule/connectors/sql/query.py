@@ -109,7 +109,10 @@ class SqlQuery:
         self, cursor: Cursor, client: Sql, request: Request, call: CallContext
     ) -> Reply:
         load = IncrementalLoad(cursor, request.body["step"], request.body["parameters"], call)
-        statement, values = await load.start(client.dialect)
+        statement, values = await load.start(
+            client.dialect,
+            lambda query, bound, limit: _read_at_most(client, query, bound, call, limit),
+        )
         if call.list_builder is not None and self.reads_batches:
             output, count = await read_all(
                 client, statement, values, call, builder=call.list_builder, observe=load.observe

@@ -1,6 +1,7 @@
 """Parse the fixed, parameterized statement of `sql.query` and `sql.execute`."""
 
 import copy
+import hashlib
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
@@ -12,11 +13,20 @@ from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
-_QUOTED: Final = re.compile(r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|--[^\n]*|/\*.*?\*/", re.DOTALL)
+_QUOTED: Final = re.compile(
+    r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|`[^`]*`|--[^\n]*|/\*.*?\*/", re.DOTALL
+)
 _SELECT: Final = re.compile(r"[\s(]*(?:SELECT|WITH|VALUES|TABLE)\b", re.IGNORECASE)
 _SUMMARY_LENGTH: Final = 120
 _PLACEHOLDER: Final = re.compile(rf"{_QUOTED.pattern}|(?<![:\w]):([A-Za-z_]\w*)", re.DOTALL)
 """Also matches literals and comments, so that their colons are skipped."""
+_ROW_LIMIT: Final = re.compile(
+    r"\b(?P<clause>LIMIT|OFFSET|TOP|FETCH\s+(?:FIRST|NEXT)|ROWNUM)\b"
+    r"(?=[\s(<=]*(?P<count>[1-9][0-9]*\b(?!\)?\s*PERCENT)|:\w+))"
+    r"|(?P<source>(?:^|\bFROM|\bAS|\bUNION(?:\s+ALL)?)\s*)?\(|\)",
+    re.IGNORECASE,
+)
+"""Also matches parentheses. `source` is set for those around a query that supplies the rows."""
 
 
 class Statement:
@@ -51,6 +61,28 @@ class Statement:
             for match, end in zip(matches, starts[1:], strict=True)
         ]
         """The name of each placeholder, and the SQL between it and the next."""
+
+    def fingerprint(self) -> str:
+        """Return a digest of the SQL that ignores comments and the amount of white space."""
+        sql = _QUOTED.sub(lambda quoted: " " if quoted[0][0] in "-/" else quoted[0], self.source)
+        return hashlib.sha256(" ".join(without_terminator(sql).split()).encode()).hexdigest()
+
+    def row_limit(self) -> str:
+        """Return the keyword of a clause that cuts the result short, or an empty string."""
+        sql = _QUOTED.sub(" ", self.source)
+        is_recursive = "RECURSIVE" in sql.upper().split()
+        enclosing: list[bool] = []
+        for match in _ROW_LIMIT.finditer(sql):
+            clause = (match["clause"] or "").upper()
+            if match[0] == ")":
+                del enclosing[-1:]
+            elif not clause:
+                enclosing.append(match["source"] is not None and not is_recursive)
+            elif clause != "ROWNUM" and sql[match.end() :].lstrip()[0] in "<=":
+                continue  # This is a column that is named like the keyword.
+            elif not enclosing or (all(enclosing) and match["count"] != "1"):
+                return clause
+        return ""
 
     def within(self, before: str, after: str) -> "Statement":
         """Return the statement without its terminator, between two pieces of SQL."""

@@ -15,11 +15,12 @@ import hashlib
 from collections import deque
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.cursor_values import is_future
 from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.rows import read_rows, table_clause
 from molecule.model.effect import ErrorClass
@@ -36,6 +37,9 @@ _RESPONSE_TIMEOUT_S: Final = 60
 _COUNTED_MAX: Final = 10_000
 """Limit for counting the backlog. It is enough to show that the backlog is large."""
 _EXACT_WATERMARK: Final = "molecule_watermark"
+_RECENT_ROWS: Final = 256
+"""The number of submitted rows among which each poll looks for rows that appeared later."""
+_FUTURE_ROWS_MAX: Final = 2_000
 _SAMPLES: Final = 50
 """Maximum number of times that the newest row's position is recorded per safety margin
 (`margin_ms`).
@@ -50,7 +54,7 @@ class Row:
     key: Any
     name: bytes
     position: list[Any] | None = None
-    """The exact watermark and the key, if the table is read by watermark."""
+    """The exact watermark and the key, if the row advances a position by watermark."""
 
 
 class RowSource(Protocol):
@@ -82,6 +86,9 @@ class WatermarkSource:
     A transaction with a lower watermark may commit later. Rows are therefore read only up to the
     newest one that was seen `margin_ms` ago, so a lower value that commits within the margin is
     still read in order.
+
+    A row that commits even later, or follows an outlier, appears before the position. Each poll
+    therefore also compares the rows between `_floor` and the position with those submitted.
     """
 
     def __init__(
@@ -102,25 +109,37 @@ class WatermarkSource:
         self._from_end = from_end
         self._rows_max = rows_max
         self._after: list[Any] | None = None
+        self._floor: list[Any] | None = None
+        self._recent: set[str] = set()
+        """The fingerprints of the submitted rows after `_floor`."""
 
     async def start(self, position: Any) -> bool:
         """Resume from the stored position if there is one; otherwise start as `from` specifies."""
         if position is not None:
             self._after = position["after"]
+            self._floor = position.get("floor", self._after)
+            self._recent = set(position.get("recent", ()))
             return False
         if self._from_end:
             async with _open_view(self._client, self._table, self._order) as view:
                 self._after = await self._last(view)
+                if self._after is not None:
+                    due = [*self._rows_after(view, None), *view.up_to(self._order, self._after)]
+                    newest = await self._versions(view, due, _RECENT_ROWS + 1, backwards=True)
+                    self._floor = newest.pop().position if len(newest) > _RECENT_ROWS else None
+                    self._recent = set(map(_fingerprint, newest))
         return True
 
     async def poll(self, now_ms: int) -> tuple[Sequence[Row], int]:
         """Return the next rows and the backlog, read in one transaction."""
         async with _open_view(self._client, self._table, self._order) as view:
+            if late := await self._late_rows(view, now_ms):
+                return late, len(late)
             last = await self._last(view)
             if last is not None:
                 self._safe_position.observe(last, now_ms)
             until = self._safe_position.until(now_ms)
-            new = self._new_row_conditions(view)
+            new = self._rows_after(view, self._after)
             waiting = await view.count(new) if last is not None else 0
             if until is None or not waiting:
                 return (), waiting
@@ -130,24 +149,87 @@ class WatermarkSource:
 
     def position_after(self, taken: Sequence[Row]) -> Any:
         """Return the position after the last of the rows."""
-        return {"after": self._last_position(taken)}
+        recent = sorted(self._recent.union(map(_fingerprint, taken)))
+        return {"after": self._last_position(taken), "floor": self._floor, "recent": recent}
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
         """Advance the position. The database needs no update, because the cluster stores it."""
         self._after = self._last_position(taken)
+        self._recent.update(map(_fingerprint, taken))
 
     def _last_position(self, taken: Sequence[Row]) -> list[Any] | None:
-        return taken[-1].position if taken else self._after
+        return (taken[-1].position if taken else None) or self._after
 
-    def _new_row_conditions(self, view: "_TableView") -> "list[ColumnElement[bool]]":
-        if self._after is None:
+    def _rows_after(
+        self, view: "_TableView", position: list[Any] | None
+    ) -> "list[ColumnElement[bool]]":
+        if position is None:
             return [view.table.c[self._order[0]].is_not(None)]
-        return view.after(self._order, self._after)
+        return view.after(self._order, position)
+
+    async def _late_rows(self, view: "_TableView", now_ms: int) -> list[Row]:
+        """Return the rows before the position that have not been submitted."""
+        watermark, key = self._order
+        if self._floor is not None and is_future(self._floor[0], now_ms):
+            raise self._future_error(
+                f"the position {self._floor[0]} is", ", and run `molecule trigger rewind`"
+            )
+        if self._after is None or self._after == self._floor:
+            return []
+        between = [*self._rows_after(view, self._floor), *view.up_to(self._order, self._after)]
+        limit = len(self._recent) + self._rows_max
+        versions = await self._versions(view, between, limit)
+        if sum(is_future(row.value[watermark], now_ms) for row in versions) > _FUTURE_ROWS_MAX:
+            raise self._future_error(f"more than {_FUTURE_ROWS_MAX} rows are")
+        if len(versions) < limit:
+            self._recent.intersection_update(map(_fingerprint, versions))
+        late = [row.key for row in versions if _fingerprint(row) not in self._recent]
+        for row in versions[:-_RECENT_ROWS]:
+            if _fingerprint(row) not in self._recent or is_future(row.value[watermark], now_ms):
+                break
+            self._floor = row.position
+            self._recent.remove(_fingerprint(row))
+        if not late:
+            return []
+        where = [
+            *self._rows_after(view, self._floor),
+            *view.up_to(self._order, self._after),
+            view.one_of(key, late[: self._rows_max]),
+        ]
+        rows = map(self._row, await view.rows(where, self._order, limit))
+        new = [replace(row, position=None) for row in rows if _fingerprint(row) not in self._recent]
+        return new[: self._rows_max]
+
+    def _future_error(self, subject: str, advice: str = "") -> StepError:
+        return StepError(
+            f"watermark: {subject} in the future, so changes would be missed; correct "
+            f"{self._order[0]} in {self._table}{advice}",
+            error_class=ErrorClass.PERMANENT,
+            error_code="statement",
+        )
+
+    async def _versions(
+        self,
+        view: "_TableView",
+        where: "Sequence[ColumnElement[bool]]",
+        limit: int,
+        *,
+        backwards: bool = False,
+    ) -> list[Row]:
+        """Return the matching rows with only their watermark and key."""
+        values = await view.rows(
+            where, self._order, limit, backwards=backwards, exact=self._order[0], only_order=True
+        )
+        return list(map(self._row, values))
 
     async def _last(self, view: "_TableView") -> list[Any] | None:
         """Return the position of the newest row."""
         values = await view.rows(
-            self._new_row_conditions(view), self._order, 1, backwards=True, exact=self._order[0]
+            self._rows_after(view, self._after),
+            self._order,
+            1,
+            backwards=True,
+            exact=self._order[0],
         )
         return self._row(values[0]).position if values else None
 
@@ -325,6 +407,7 @@ class _TableView:
         *,
         backwards: bool = False,
         exact: str | None = None,
+        only_order: bool = False,
     ) -> list[dict[str, Any]]:
         """Return the first matching rows in the given order.
 
@@ -333,6 +416,8 @@ class _TableView:
         forever.
         """
         dialect, query = self.client.dialect, self.table.select()
+        if only_order:
+            query = query.with_only_columns(*(self.table.c[name] for name in dict.fromkeys(order)))
         if exact is not None:
             text = dialect.watermark_text(self.table.c[exact], self.declared[exact])
             query = query if text is None else query.add_columns(text.label(_EXACT_WATERMARK))
