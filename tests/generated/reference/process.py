@@ -11,7 +11,7 @@ from tests.generated.reference.ordering import (
     interleaved,
     merged,
 )
-from tests.generated.reference.steps import MERGING, PER_LIST, PER_ROW
+from tests.generated.reference.steps import MERGING, PER_LIST, PER_ROW, ROW_CHECKS
 
 
 def expected_outcome(steps, values):
@@ -88,7 +88,15 @@ def _per_row(step, rows, context):
 
 
 def _per_list(step, rows, context):
-    chosen, bypassing = _divide(step, rows, context)
+    selected, bypassing = _divide(step, rows, context)
+    chosen, check = [], ROW_CHECKS.get(step["type"], lambda *_: None)
+    for row in selected:
+        try:
+            check(step, row, selected, context)
+            chosen.append(row)
+        except BadRow as error:
+            bypassing += context.reject(step, row, StepFailed(step["id"], error.code))
+    bypassing = in_input_order(rows, bypassing)
     try:
         return interleaved(
             rows, bypassing, chosen and PER_LIST[step["type"]](step, chosen, context)
@@ -229,8 +237,9 @@ def _stage(block, steps, rows, context):
 
 
 def _try(step, block, context):
-    in_body = replace(context, default_on_error="fail") if "catch" in step else context
-    outputs = _stage(block, step["body"], block.inputs, in_body)
+    if step["type"] == "try":
+        context = replace(context, default_on_error="fail")
+    outputs = _stage(block, step["body"], block.inputs, context)
     block.stage = "catch"
     block.uncaught = {path: why for path, why in block.caught.items() if not block.catch_for(why)}
     for catch in step.get("catch", ()):

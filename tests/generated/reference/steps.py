@@ -142,8 +142,6 @@ def _sort(step, rows, context):
     (by,) = step["by"]
     pairs = [(evaluate(by["by"], row, context), row) for row in rows]
     keyed = [pair for pair in pairs if pair[0] not in (None, ABSENT)]
-    if len({type(value) for value, _ in keyed}) > 1:
-        raise BadRow
     keyed.sort(key=lambda pair: pair[0], reverse=by["order"] == "descending")
     return [row for _, row in keyed] + [row for value, row in pairs if value in (None, ABSENT)]
 
@@ -203,6 +201,24 @@ def _assert(step, rows, context):
     return rows
 
 
+def _check_sort_key(step, row, rows, context):
+    kinds = [type(evaluate(step["by"][0]["by"], one, context)) for one in (row, *rows)]
+    counts = Counter(kind for kind in kinds[1:] if kind in (int, str))
+    if kinds[0] in counts and kinds[0] is not max(counts, key=counts.get):
+        raise BadRow
+
+
+def _check_match(step, row, rows, context):
+    others = [one for one in rows if "others" in step and evaluate(step["others"], one, context)]
+    _join(step, [row, *others], context)
+
+
+ROW_CHECKS = {
+    "sort": _check_sort_key,
+    "distinct": lambda step, row, _, context: _distinct(step, [row], context),
+    "join": _check_match,
+}
+"""The checks by which a list step rejects one row. Any other error fails the whole list."""
 PER_LIST = {
     "sort": _sort,
     "distinct": _distinct,
