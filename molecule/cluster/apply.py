@@ -16,7 +16,7 @@ from molecule.cluster import commands
 from molecule.cluster.handlers.administration import change_history
 from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.rules import cluster_clock, feature_gates
-from molecule.cluster.rules.data import key_claims
+from molecule.cluster.rules.data import key_claims, key_sets
 from molecule.cluster.snapshot import state_decoder, state_encoder
 from molecule.cluster.state import hashing
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
@@ -76,6 +76,7 @@ class StateMachine:
             cluster_clock.advance(state, decoded, changes)
             dedup_window.expire(state, self._dirty, commands_now=len(decoded.commands))
             key_claims.expire(state, self._dirty, commands_now=len(decoded.commands))
+            key_sets.expire(state, changes)
             outcomes = tuple(self._apply(command, changes) for command in decoded.commands)
         state.index = index
         self.term = term

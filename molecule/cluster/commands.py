@@ -29,6 +29,7 @@ from molecule.cluster.handlers.connections import (
 from molecule.cluster.handlers.data import (
     collect_commands,
     erasure_commands,
+    key_set_commands,
     queue_commands,
     retention_commands,
     site_event_commands,
@@ -363,6 +364,10 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.CollectDocument, collect_commands.collect_document, Sender.ANY_NODE
     ),
     "end_collection": define(wire.EndCollection, collect_commands.end_collection, Sender.LEADER),
+    "claim_key_set": define(
+        wire.ClaimKeySet, key_set_commands.claim_key_set, Sender.ANY_NODE, since=9
+    ),
+    "record_read": define(wire.RecordRead, key_set_commands.record_read, Sender.ANY_NODE, since=9),
     "compare_set": define(wire.CompareSet, diff_baselines.compare_set, Sender.ANY_NODE),
     "set_credential": define(
         wire.SetCredential,

@@ -300,6 +300,8 @@ def _check_documents(state: ClusterState) -> Iterator[str]:
         for record in table.values():
             wanted.update(record.digests)
     wanted.update(digest for entry in state.baselines.values() for digest in entry.digests)
+    for sets in state.key_sets.values():
+        wanted.update(part.digest for key_set in sets.values() for part in key_set.parts)
     for queue in state.item_queues.values():
         wanted.update(digest for item in queue.items.values() for digest in item.digests)
     for letter in state.letters.values():

@@ -9,6 +9,7 @@ from dataclasses import asdict, replace
 from typing import Final
 
 from molecule.cluster.lifecycle import failover_hold, transitions, unrecorded_requests
+from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -51,6 +52,8 @@ def fail_over(
     if version.failover == "restart" and not progress.once_started:
         transitions.drop_checkpoint(state, execution, changes)
         progress.caught_errors = 0
+        # The restart may read its rows in another order, and take them for their own duplicates.
+        key_sets.release(state, execution.id, changes)
     if version.failover == "hold":
         failover_hold.pin(state, progress, execution, for_ms=version.hold_for_ms)
     in_doubt_until_ms = transitions.in_flight_until_ms(state, execution)

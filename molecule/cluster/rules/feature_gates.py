@@ -65,6 +65,8 @@ FIELDS: Final[dict[str, int]] = {
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,
     "CompareSet.refers_to": 8,
+    "ClaimKey.checked_serial": 9,
+    "EndAttempt.held_back": 9,
     "PurgeEnded.versions": 8,
     "RecordCheckpoint.caught_errors": 8,
     "RecordCheckpoint.approvals": 8,

@@ -1,14 +1,15 @@
-"""Encode and decode the snapshot rows of key tables and key claims.
+"""Encode and decode the snapshot rows of key tables, key claims and key sets.
 
 Loading a row also updates its indexes.
 """
 
-from molecule.cluster.rules.data import key_claims, key_table_changes
+from molecule.cluster.rules.data import key_claims, key_sets, key_table_changes
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.key_table import Claim, KeyRow, TableName
-from molecule.model.naming.ids import ExecutionId
-from molecule.wire.v1 import state_pb2
+from molecule.cluster.state.records.key_table import Claim, KeyRow, KeySet, TableName
+from molecule.model.document import DocumentRef
+from molecule.model.naming.ids import Digest, ExecutionId
+from molecule.wire.v1 import commands_pb2, state_pb2
 
 
 def keys(state: ClusterState) -> list[str]:
@@ -60,3 +61,38 @@ def restore_claim(state: ClusterState, key: str, value: bytes) -> None:
     row = state_pb2.ClaimRow.FromString(value)
     others = tuple(ExecutionId(execution_id) for execution_id in row.others)
     key_claims.put(state, key, Claim(row.effect, ExecutionId(row.execution), row.until_ms, others))
+
+
+def key_set_keys(state: ClusterState) -> list[str]:
+    """Return the row keys of all key sets."""
+    groups = state.key_sets.items()
+    return [row_codec.join_row_key((group, name)) for group, sets in groups for name in sets]
+
+
+def encode_key_set(state: ClusterState, key: str) -> bytes | None:
+    """Encode a key set; return None if it does not exist."""
+    group, name = row_codec.split_row_key(key)
+    key_set = state.key_sets.get(group, {}).get(name)
+    if key_set is None:
+        return None
+    return state_pb2.KeySetRow(
+        execution=key_set.execution,
+        parts=[
+            commands_pb2.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
+            for part in key_set.parts
+        ],
+        serial=key_set.serial,
+        window_ms=key_set.window_ms,
+        until_ms=key_set.until_ms,
+        released=key_set.released,
+    ).SerializeToString(deterministic=True)
+
+
+def restore_key_set(state: ClusterState, key: str, value: bytes) -> None:
+    """Load a key set from its row."""
+    row = state_pb2.KeySetRow.FromString(value)
+    group, name = row_codec.split_row_key(key)
+    parts = tuple(DocumentRef(Digest(part.digest), part.size_bytes) for part in row.parts)
+    holder, released = ExecutionId(row.execution), tuple(row.released)
+    key_set = KeySet(holder, parts, row.serial, row.window_ms, row.until_ms, released)
+    key_sets.insert(state, group, name, key_set)

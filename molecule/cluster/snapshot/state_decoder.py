@@ -340,6 +340,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "claims": key_table_rows.restore_claim,
     "items": queue_rows.restore,
     "collections": queue_rows.restore_collection,
+    "key_sets": key_table_rows.restore_key_set,
     "baselines": baseline_rows.restore,
     "credentials": credential_rows.restore,
     "access": access_rows.restore,

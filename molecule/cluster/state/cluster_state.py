@@ -30,7 +30,7 @@ from molecule.cluster.state.records.credential import Credential, CredentialName
 from molecule.cluster.state.records.dead_letter import DeadLetterRecord
 from molecule.cluster.state.records.failover_report import FailoverReport
 from molecule.cluster.state.records.held_resources import Leftovers
-from molecule.cluster.state.records.key_table import Claim, KeyTable, TableName
+from molecule.cluster.state.records.key_table import Claim, KeySet, KeyTable, TableName
 from molecule.cluster.state.records.listener import Listener
 from molecule.cluster.state.records.node_admission import Admission, JoinToken
 from molecule.cluster.state.records.operator_controls import OperatorControls
@@ -469,6 +469,12 @@ class ClusterState:
     """The set of documents that each `diff` step compares against, by environment, process and
     step.
     """
+    key_sets: dict[str, dict[str, KeySet]] = field(default_factory=dict)
+    """The claim sets and read records, by group and name."""
+    held_key_sets: dict[ExecutionId, dict[tuple[str, str], None]] = field(default_factory=dict)
+    """The groups and names of the claim sets of each unfinished execution."""
+    key_set_ends: list[tuple[int, str, str]] = field(default_factory=list)
+    """A heap of the expiry times of `key_sets`."""
     collections: dict[QueueName, Collection] = field(default_factory=dict)
     collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
     """When each list that a `collect` step is building times out, earliest first."""

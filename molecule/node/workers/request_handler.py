@@ -53,6 +53,8 @@ WORKER_COMMANDS = frozenset(
         "settle_group",
         "use_table",
         "claim_key",
+        "claim_key_set",
+        "record_read",
         "put_item",
         "take_items",
         "send_site_event",

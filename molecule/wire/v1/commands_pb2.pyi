@@ -119,6 +119,8 @@ class Command(_message.Message):
     COLLECT_DOCUMENT_FIELD_NUMBER: _builtins.int
     END_COLLECTION_FIELD_NUMBER: _builtins.int
     COMPARE_SET_FIELD_NUMBER: _builtins.int
+    CLAIM_KEY_SET_FIELD_NUMBER: _builtins.int
+    RECORD_READ_FIELD_NUMBER: _builtins.int
     SET_CREDENTIAL_FIELD_NUMBER: _builtins.int
     WRAP_CREDENTIAL_FIELD_NUMBER: _builtins.int
     DELETE_CREDENTIAL_FIELD_NUMBER: _builtins.int
@@ -300,6 +302,10 @@ class Command(_message.Message):
     @_builtins.property
     def compare_set(self) -> Global___CompareSet: ...
     @_builtins.property
+    def claim_key_set(self) -> Global___ClaimKeySet: ...
+    @_builtins.property
+    def record_read(self) -> Global___RecordRead: ...
+    @_builtins.property
     def set_credential(self) -> Global___SetCredential:
         """Credentials"""
 
@@ -462,6 +468,8 @@ class Command(_message.Message):
         collect_document: Global___CollectDocument | None = ...,
         end_collection: Global___EndCollection | None = ...,
         compare_set: Global___CompareSet | None = ...,
+        claim_key_set: Global___ClaimKeySet | None = ...,
+        record_read: Global___RecordRead | None = ...,
         set_credential: Global___SetCredential | None = ...,
         wrap_credential: Global___WrapCredential | None = ...,
         delete_credential: Global___DeleteCredential | None = ...,
@@ -501,11 +509,11 @@ class Command(_message.Message):
         record_notices: Global___RecordNotices | None = ...,
         send_notice: Global___SendNotice | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "claim_key_set", "record_read", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -2891,6 +2899,7 @@ class EndAttempt(_message.Message):
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     ROWS_FIELD_NUMBER: _builtins.int
     RESUME_POINT_FIELD_NUMBER: _builtins.int
+    HELD_BACK_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     state: _builtins.str
@@ -2943,6 +2952,10 @@ class EndAttempt(_message.Message):
     def resume_point(self) -> Global___ResumePoint:
         """FAILED: kept with the execution's documents."""
 
+    @_builtins.property
+    def held_back(self) -> Global___HeldBack:
+        """COMPLETED: the progress that is not saved."""
+
     def __init__(
         self,
         *,
@@ -2969,14 +2982,48 @@ class EndAttempt(_message.Message):
         caught_errors: _builtins.int = ...,
         rows: Global___RowTotals | None = ...,
         resume_point: Global___ResumePoint | None = ...,
+        held_back: Global___HeldBack | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "held_back", b"held_back", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___EndAttempt: _TypeAlias = EndAttempt  # noqa: Y015
+
+@_typing.final
+class HeldBack(_message.Message):
+    """The progress that a completed execution does not save, because it skipped documents."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    STEPS_FIELD_NUMBER: _builtins.int
+    ALL_CLAIMS_FIELD_NUMBER: _builtins.int
+    EFFECTS_FIELD_NUMBER: _builtins.int
+    all_claims: _builtins.bool
+    @_builtins.property
+    def steps(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The steps whose cursors and baselines stay as they were."""
+
+    @_builtins.property
+    def effects(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
+        """Fingerprints of the effects whose claims are released."""
+
+    def __init__(
+        self,
+        *,
+        steps: _abc.Iterable[_builtins.str] | None = ...,
+        all_claims: _builtins.bool = ...,
+        effects: _abc.Iterable[_builtins.bytes] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["all_claims", b"all_claims", "effects", b"effects", "steps", b"steps"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___HeldBack: _TypeAlias = HeldBack  # noqa: Y015
 
 @_typing.final
 class ResumePoint(_message.Message):
@@ -4152,6 +4199,7 @@ class ClaimKey(_message.Message):
     KEY_FIELD_NUMBER: _builtins.int
     WINDOW_MS_FIELD_NUMBER: _builtins.int
     WAIT_FIELD_NUMBER: _builtins.int
+    CHECKED_SERIAL_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -4164,6 +4212,8 @@ class ClaimKey(_message.Message):
     """How long the key stays claimed after its execution completes."""
     wait: _builtins.bool
     """While the claiming execution is unfinished, reject without recording anything."""
+    checked_serial: _builtins.int
+    """The scope's claim sets up to this serial do not hold the key."""
     def __init__(
         self,
         *,
@@ -4175,14 +4225,108 @@ class ClaimKey(_message.Message):
         key: _builtins.str = ...,
         window_ms: _builtins.int = ...,
         wait: _builtins.bool = ...,
+        checked_serial: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "key", b"key", "scope", b"scope", "sequence", b"sequence", "token", b"token", "wait", b"wait", "window_ms", b"window_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checked_serial", b"checked_serial", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "scope", b"scope", "sequence", b"sequence", "token", b"token", "wait", b"wait", "window_ms", b"window_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ClaimKey: _TypeAlias = ClaimKey  # noqa: Y015
+
+@_typing.final
+class ClaimKeySet(_message.Message):
+    """Claims the keys of a long list in three stages. `open` stores all its keys as a claim set and
+    returns the older sets, `check` returns the single claims on `entries`, and `close` stores the
+    keys that no other effect held.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    TOKEN_FIELD_NUMBER: _builtins.int
+    SEQUENCE_FIELD_NUMBER: _builtins.int
+    EFFECT_KEY_FIELD_NUMBER: _builtins.int
+    SCOPE_FIELD_NUMBER: _builtins.int
+    WINDOW_MS_FIELD_NUMBER: _builtins.int
+    STAGE_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
+    ENTRIES_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    token: _builtins.int
+    sequence: _builtins.int
+    effect_key: _builtins.str
+    """Names the list."""
+    scope: _builtins.str
+    window_ms: _builtins.int
+    stage: _builtins.str
+    """open | check | close"""
+    entries: _builtins.bytes
+    """With `close`: the content of `parts`, if it is short."""
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]: ...
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        token: _builtins.int = ...,
+        sequence: _builtins.int = ...,
+        effect_key: _builtins.str = ...,
+        scope: _builtins.str = ...,
+        window_ms: _builtins.int = ...,
+        stage: _builtins.str = ...,
+        parts: _abc.Iterable[Global___DocumentRef] | None = ...,
+        entries: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "entries", b"entries", "execution", b"execution", "parts", b"parts", "scope", b"scope", "sequence", b"sequence", "stage", b"stage", "token", b"token", "window_ms", b"window_ms"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ClaimKeySet: _TypeAlias = ClaimKeySet  # noqa: Y015
+
+@_typing.final
+class RecordRead(_message.Message):
+    """Returns the records of the rows that an execution and its retries have read for one list."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    TOKEN_FIELD_NUMBER: _builtins.int
+    SEQUENCE_FIELD_NUMBER: _builtins.int
+    EFFECT_KEY_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
+    GENERATION_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    token: _builtins.int
+    sequence: _builtins.int
+    effect_key: _builtins.str
+    """Names the list."""
+    generation: _builtins.int
+    """The record is added only if the list has exactly this many."""
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
+        """A record to add first."""
+
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        token: _builtins.int = ...,
+        sequence: _builtins.int = ...,
+        effect_key: _builtins.str = ...,
+        parts: _abc.Iterable[Global___DocumentRef] | None = ...,
+        generation: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "generation", b"generation", "parts", b"parts", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordRead: _TypeAlias = RecordRead  # noqa: Y015
 
 @_typing.final
 class PutItem(_message.Message):

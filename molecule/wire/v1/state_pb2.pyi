@@ -2410,6 +2410,45 @@ class BaselineRow(_message.Message):
 Global___BaselineRow: _TypeAlias = BaselineRow  # noqa: Y015
 
 @_typing.final
+class KeySetRow(_message.Message):
+    """A claim set or a read record. Key: group/name."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    WINDOW_MS_FIELD_NUMBER: _builtins.int
+    UNTIL_MS_FIELD_NUMBER: _builtins.int
+    RELEASED_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    serial: _builtins.int
+    window_ms: _builtins.int
+    until_ms: _builtins.int
+    """Expiry time; 0: its execution has not finished."""
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
+    @_builtins.property
+    def released(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]: ...
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
+        serial: _builtins.int = ...,
+        window_ms: _builtins.int = ...,
+        until_ms: _builtins.int = ...,
+        released: _abc.Iterable[_builtins.bytes] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "parts", b"parts", "released", b"released", "serial", b"serial", "until_ms", b"until_ms", "window_ms", b"window_ms"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___KeySetRow: _TypeAlias = KeySetRow  # noqa: Y015
+
+@_typing.final
 class AlertRow(_message.Message):
     """An alert. Key: its id."""
 

@@ -6,6 +6,7 @@ repeated command idempotent.
 
 from typing import Final
 
+from molecule.cluster.handlers.data import key_set_commands
 from molecule.cluster.rules.data import key_claims, key_table_changes
 from molecule.cluster.rules.executions import fencing, state_effect_results
 from molecule.cluster.state.cluster_state import ClusterState
@@ -81,6 +82,10 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
         return Rejected("invalid", {"field": "key"})
     name = key_claims.claim_id(execution.environment, command.scope, command.key)
     effect, current_claim = fingerprint(command.effect_key), key_claims.active_claim(state, name)
+    if current_claim is None and state.key_sets:
+        unchecked = key_set_commands.unchecked_sets(state, execution, command, bytes.fromhex(name))
+        if unchecked is not None:
+            return unchecked
     if (
         current_claim is None
         and name not in state.claims

@@ -25,6 +25,7 @@ from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import (
     child_executions,
     fencing,
+    held_resources,
     http_responses,
     resume_points,
     state_effect_results,
@@ -221,6 +222,8 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
         result = document_refs.store_payload(
             state, changes, execution.id, slot="result", payload=command.result
         )
+    if is_final and command.state == _S.COMPLETED and command.HasField("held_back"):
+        held_resources.hold_back(state, execution, command.held_back, changes)
     if is_final and command.state == _S.FAILED and command.HasField("resume_point"):
         result = resume_points.store(state, execution, command.resume_point, changes, result=result)
     _apply_end_state(state, execution, command, changes, result=result)

@@ -65,6 +65,13 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
     )
 
 
+def discard(state: ClusterState, execution: Execution, steps: set[str], changes: Changes) -> None:
+    """Forget the sets that these steps submitted. A cursor's name is its step, `@` and a digest."""
+    compared = ensure_progress(execution).compared
+    for name in sorted(name for name in compared if name.partition("@")[0] in steps):
+        document_refs.release(state, changes, compared.pop(name).digests)
+
+
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Release the document sets that a finished execution's `diff` steps compared.
 

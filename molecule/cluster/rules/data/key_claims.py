@@ -10,12 +10,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.rules.data import key_sets
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.key_table import Claim
 from molecule.cluster.state.replicated_limits import clamp_instant
+from molecule.model.encoding.key_sets import claim_key
 from molecule.model.naming.ids import ExecutionId
 
 CLAIMED: Final = "claimed"
@@ -31,7 +32,7 @@ that removal keeps up with new claims.
 
 def claim_id(environment: str, scope: str, key: str) -> str:
     """Return the id of a claim, which is a digest because keys can be long."""
-    return fingerprint(f"{environment}\0{scope}\0{key}").hex()
+    return claim_key(environment, scope, key).hex()
 
 
 def active_claim(state: ClusterState, name: str) -> Claim | None:
@@ -75,6 +76,7 @@ def share(
 
 def commit(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Keep each claim of a completed execution valid for its window."""
+    key_sets.commit(state, execution.id, changes)
     progress = execution.progress
     for name, window_ms in (progress.claims if progress is not None else {}).items():
         changes.dirty.mark("claims", name)

@@ -8,15 +8,16 @@ Invariant: an execution has leftovers only while it or one of its children is a 
 
 from typing import Final
 
-from molecule.cluster.rules.data import item_queues, key_claims
+from molecule.cluster.rules.data import diff_baselines, item_queues, key_claims, key_sets
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.cluster.state.records.held_resources import Leftovers
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 8
 """First rules version in which a straggler keeps its items and claims."""
@@ -26,14 +27,32 @@ def has_any(state: ClusterState, execution: Execution) -> bool:
     """Return whether the execution holds something that it would keep as a straggler."""
     progress = execution.progress
     has_taken = progress is not None and bool(progress.items or progress.claims)
+    has_taken = has_taken or execution.id in state.held_key_sets
     return state.rules_version >= RULES and (has_taken or execution.item_key is not None)
+
+
+def hold_back(
+    state: ClusterState, execution: Execution, held: wire.HeldBack, changes: Changes
+) -> None:
+    """Discard the cursors, baselines and claims that a completing execution must not save."""
+    diff_baselines.discard(state, execution, set(held.steps), changes)
+    claims, effects = ensure_progress(execution).claims, set(held.effects)
+    names = [name for name in claims if held.all_claims or state.claims[name].effect in effects]
+    key_claims.release(state, execution.id, names, changes)
+    for name in names:
+        del claims[name]
+    if held.all_claims:
+        key_sets.release(state, execution.id, changes)
+    else:
+        key_sets.release_effects(state, execution.id, effects, changes)
 
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Commit or release a finished execution's claims and queue items, unless it may still run."""
     progress, item_key = execution.progress, execution.item_key
     claims, items = (progress.claims, progress.items) if progress is not None else ({}, {})
-    if not (claims or items or item_key):
+    key_sets.on_finished(state, execution, changes)
+    if not (claims or items or item_key or execution.id in state.held_key_sets):
         return
     item_queues.count_key(state, execution.environment, item_key, execution.process, -1)
     if execution.state is ExecutionState.COMPLETED:
@@ -81,5 +100,6 @@ def _whole(execution: ExecutionId) -> ExecutionId:
 def _release(
     state: ClusterState, execution: ExecutionId, leftovers: Leftovers, changes: Changes
 ) -> None:
+    key_sets.release(state, execution, changes)
     key_claims.release(state, execution, leftovers.claims, changes)
     item_queues.finish(state, leftovers.environment, leftovers.items, leftovers.state, changes)

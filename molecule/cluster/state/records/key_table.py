@@ -8,6 +8,7 @@ Invariant: the indexes of a table match its rows.
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import ExecutionId
 
 
@@ -52,3 +53,18 @@ class Claim:
     """Cluster time at which the claim expires; 0 while its execution is unfinished."""
     others: tuple[ExecutionId, ...] = ()
     """Other unfinished retries of the same execution that share the claim."""
+
+
+@dataclass(frozen=True, slots=True)
+class KeySet:
+    """A claim set or a read record; see `rules/data/key_sets.py`."""
+
+    execution: ExecutionId
+    parts: tuple[DocumentRef, ...]
+    serial: int = 0
+    """The order of claim sets. If two hold a key, the older one has claimed it."""
+    window_ms: int = 0
+    until_ms: int = 0
+    """The expiry time, or 0 for a claim set whose execution has not finished."""
+    released: tuple[bytes, ...] = ()
+    """The fingerprints of the effects whose entries no longer count."""

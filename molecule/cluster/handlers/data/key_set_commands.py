@@ -1,0 +1,143 @@
+"""Handle the commands with which an owner stores and lists key sets. Each may be repeated."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import orjson
+
+from molecule.cluster.rules.data import key_claims, key_sets
+from molecule.cluster.rules.executions import fencing
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.execution import Execution, ensure_progress
+from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.records.key_table import KeySet
+from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
+from molecule.model.document import DocumentRef
+from molecule.model.encoding import key_sets as encoding
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import Digest, ExecutionId
+from molecule.wire.v1 import commands_pb2 as wire
+
+
+def record_read(state: ClusterState, command: wire.RecordRead, changes: Changes) -> Outcome:
+    """Add the next read record of a list, and return all of its records."""
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_use_tables(execution, command.token):
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="read"
+        )
+    origin = execution.origin or part_ids.parent_of(execution.id) or execution.id
+    group, prefix = key_sets.reads_group(origin), fingerprint(command.effect_key).hex()
+    known = state.key_sets.get(group, {})
+    records: list[KeySet] = []
+    while (name := f"{prefix}.{len(records)}") in known:
+        records.append(known[name])
+    has_room = len(known) < key_sets.SETS_PER_GROUP_MAX
+    if command.parts and command.generation == len(records) and has_room:
+        key_sets.make_room(state, changes)
+        until_ms = clamp_instant(state.time_ms + key_sets.READS_KEPT_MS)
+        records.append(KeySet(execution.id, _parts(command.parts), until_ms=until_ms))
+        key_sets.put(state, group, name, records[-1], changes)
+    return _answer({"sets": [_describe(state, one) for one in records], "has_room": has_room})
+
+
+def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Changes) -> Outcome:
+    """Carry out one stage of claiming the keys of a long list."""
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_use_tables(execution, command.token):
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="claim"
+        )
+    if command.sequence != execution.sequence:
+        return Rejected("stale_sequence", {"current": execution.sequence})
+    if len(command.entries) % encoding.ENTRY_BYTES:
+        return Rejected("invalid", {"field": "entries"})
+    if command.stage == "check":
+        return _answer(list(_single_claims(state, command.entries)))
+    if command.stage not in ("open", "close"):
+        return Rejected("invalid", {"field": "stage"})
+    group = key_sets.scope_group(execution.environment, command.scope)
+    name = fingerprint(f"{execution.id}\0{command.effect_key}").hex()
+    known = state.key_sets.get(group, {})
+    if command.stage == "close" and name not in known:
+        return _answer({})
+    if name not in known and len(known) >= key_sets.SETS_PER_GROUP_MAX:
+        return Rejected("limit", {"limit": "claim_sets_per_scope"})
+
+    if not command.parts or _convert(state, execution, command, changes):
+        key_sets.remove(state, group, name, changes)
+        return _answer({})
+    if name not in known:
+        state.serial_last += 1
+    serial = known[name].serial if name in known else state.serial_last
+    own = KeySet(execution.id, _parts(command.parts), serial, clamp_duration(command.window_ms))
+    key_sets.put(state, group, name, own, changes)
+    older = [_describe(state, one) for one in key_sets.active(state, group) if one.serial < serial]
+    return _answer({"sets": older, "has_claims": bool(state.claims)})
+
+
+def unchecked_sets(
+    state: ClusterState, execution: Execution, command: wire.ClaimKey, key: bytes
+) -> Outcome | None:
+    """Return the parts in which the worker must look for a key before it may claim that key."""
+    sets = key_sets.active(state, key_sets.scope_group(execution.environment, command.scope))
+    unchecked = [_describe(state, one, key) for one in sets if one.serial > command.checked_serial]
+    return _answer({"sets": unchecked, "key": key.hex()}) if unchecked else None
+
+
+def _convert(
+    state: ClusterState, execution: Execution, command: wire.ClaimKeySet, changes: Changes
+) -> bool:
+    """Turn the entries into single claims, which are cheaper to check, if there is room."""
+    count = len(command.entries) // encoding.ENTRY_BYTES
+    if not count or len(state.claims) + count > state.bounds.claims_max // 2:
+        return False
+    changes.touch(execution)
+    ensure_progress(execution)
+    window_ms = clamp_duration(command.window_ms)
+    for key, effect in encoding.decode(command.entries):
+        name = key.hex()
+        if (claim := key_claims.active_claim(state, name)) is None:
+            key_claims.take(
+                state, execution, changes, name=name, effect=effect, window_ms=window_ms
+            )
+        elif claim.effect == effect:
+            key_claims.share(state, execution, changes, name=name, window_ms=window_ms)
+    return True
+
+
+def _single_claims(state: ClusterState, entries: bytes) -> Iterable[tuple[int, str, str]]:
+    """Yield the index and the holder of each entry whose key another effect has claimed."""
+    for index, (key, effect) in enumerate(encoding.decode(entries)):
+        claim = key_claims.active_claim(state, key.hex())
+        if claim is not None and claim.effect != effect:
+            yield index, claim.execution, _status(state, claim.execution, claim.until_ms)
+
+
+def _describe(state: ClusterState, key_set: KeySet, key: bytes | None = None) -> dict[str, Any]:
+    parts = key_set.parts
+    if key is not None:
+        parts = (parts[encoding.part_of(key, len(parts))],)
+    return {
+        "execution": key_set.execution,
+        "status": _status(state, key_set.execution, key_set.until_ms),
+        "serial": key_set.serial,
+        "parts": [[part.digest, part.size_bytes] for part in parts],
+        "released": [effect.hex() for effect in key_set.released],
+    }
+
+
+def _status(state: ClusterState, holder: ExecutionId, until_ms: int) -> str:
+    if until_ms:
+        return encoding.COMPLETED
+    return encoding.STOPPING if holder in state.leftovers else encoding.RUNNING
+
+
+def _parts(parts: Iterable[wire.DocumentRef]) -> tuple[DocumentRef, ...]:
+    return tuple(DocumentRef(Digest(part.digest), max(part.size_bytes, 0)) for part in parts)
+
+
+def _answer(value: object) -> Applied:
+    return Applied(0, {"answer": encoding.SETS, "value": orjson.dumps(value).decode()})
