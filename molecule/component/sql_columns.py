@@ -29,7 +29,6 @@ _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
 _HUGEINT_DIGITS_MAX: Final = 38
 _PLAIN_CLASSES: Final = {type(None): "", bool: "BOOLEAN", float: "DOUBLE", str: "VARCHAR"}
-_PLAIN_DATE: Final = "[0-9]{4}[-+:.0-9TZ ]*"
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,10 +39,6 @@ class Column:
     kind: str
     input_type: str
     convert: Callable[[Any], Any] | None = None
-    plain_text: str | None = ""
-    """A pattern for strings that need no conversion: empty for all strings, and None for none."""
-    takes_integers: bool = True
-    """Whether the digits of an integer need no conversion."""
 
     def cells(self, rows: Iterable[Mapping[str, Any]]) -> list[Any]:
         """Return this column's values from `rows`, converted for the database."""
@@ -128,17 +123,16 @@ def _declared_column(name: str, kind: str) -> Column:
     match = TYPES.fullmatch(kind)
     if kind in _INTEGER_TYPES or kind.startswith("DECIMAL"):
         places = int(match["places"] or 0) if match else 0
-        plain = "-?[0-9]{1,38}" + (rf"(?:\.[0-9]{{1,{places}}})?" if places else "")
-        return Column(name, kind, "VARCHAR", _number_converter(name, kind, places), plain)
+        return Column(name, kind, "VARCHAR", _number_converter(name, kind, places))
     if kind in _DATE_TYPES:
         convert = _date_converter(name, kind)
-        return Column(name, kind, "VARCHAR", convert, _PLAIN_DATE, takes_integers=False)
+        return Column(name, kind, "VARCHAR", convert)
     return _text_column(name, kind)
 
 
 def _text_column(name: str, kind: str) -> Column:
     if kind == "JSON":
-        return Column(name, kind, "VARCHAR", _json, plain_text=None)
+        return Column(name, kind, "VARCHAR", json_text)
     return Column(name, kind, "VARCHAR", _text)
 
 
@@ -178,10 +172,11 @@ def _fits_decimal_places(number: Decimal, places: int) -> bool:
 
 
 def _text(value: Any) -> str:
-    return value if isinstance(value, str) else _json(value).strip('"')
+    return value if isinstance(value, str) else json_text(value).strip('"')
 
 
-def _json(value: Any) -> str:
+def json_text(value: Any) -> str:
+    """Return a value as JSON, with bytes as base64 strings."""
     return lossless_json.dumps(value, default=_in_json).decode()
 
 

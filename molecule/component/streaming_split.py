@@ -19,6 +19,7 @@ from molecule.component.formats.records import (
 from molecule.component.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
+from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.runtime import error_details
 
 _BATCH_RECORDS: Final = 1_000
@@ -61,11 +62,11 @@ class Parts:
     """True if no more records can follow. False does not guarantee that any do."""
 
 
-def part_of(document: Document, number: int, value: Any) -> Document:
+def part_of(document: Document, number: int, value: Any, types: FieldTypes = NO_TYPES) -> Document:
     """Return the child document for record `number` of `document`."""
     part = document.child(number, value)
     kind = "text/plain" if isinstance(value, str) else "application/json"
-    return Document(part.id, value, kind, part.properties)
+    return Document(part.id, value, kind, part.properties, types)
 
 
 class PartReader:
@@ -103,7 +104,9 @@ class PartReader:
                 if isinstance(record, BadRecord):
                     bad.append(self._bad_part(record))
                 else:
-                    documents.append(part_of(self._document, record_key(record), record.value))
+                    documents.append(
+                        part_of(self._document, record_key(record), record.value, record.types)
+                    )
                     taken_bytes += record.size_bytes
                 if record.is_continued:
                     continue

@@ -196,7 +196,8 @@ class Intake:
             for record in read_all((plain,), declared):
                 if isinstance(record, records.BadRecord):
                     return f"{record.location}: {record.reason}"
-                documents.append(self._document(message, len(documents), record.value))
+                document = self._document(message, len(documents), record.value)
+                documents.append(document.with_value(record.value, record.types))
             for warning in declared.report.warnings:
                 self._warnings.warn(warning)
         except records.UnreadableInput as error:

@@ -5,14 +5,19 @@ DuckDB works on a single file and has no other external access.
 Invariant: no digit is lost, and highly compressed files are read in batches within a memory limit.
 """
 
-import datetime as dt
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from io import BytesIO
-from threading import Lock
-from typing import IO, Any, Final
+from typing import Any, Final
 
 from molecule.component.formats.decompression import join_chunks
-from molecule.component.formats.parquet_database import ParquetDatabase, quoted
+from molecule.component.formats.parquet_database import (
+    PATH,
+    ParquetDatabase,
+    error_summary,
+    missing_library_error,
+    quoted,
+)
 from molecule.component.formats.records import (
     BadRecord,
     ReadOptions,
@@ -24,11 +29,18 @@ from molecule.component.formats.records import (
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import FieldTypes, nest
 
-_PATH: Final = "memory://file.parquet"
-_SELECT_ALL: Final = f"SELECT * FROM read_parquet('{_PATH}')"  # noqa: S608 - a constant
-_NANOSECOND_TYPE: Final = "TIMESTAMP_NS"
-"""The timestamp type that pandas writes. DuckDB's Python API would drop its nanoseconds."""
+_SELECT_ALL: Final = f"SELECT * FROM read_parquet('{PATH}')"  # noqa: S608 - a constant
+_WIDE_DECIMALS: Final = f"SELECT name FROM parquet_schema('{PATH}') WHERE precision > 38"  # noqa: S608 - a constant
+"""Finds the decimals that DuckDB would round to floats. Arrow reads those."""
+_NANOSECOND_TYPES: Final = {
+    "TIMESTAMP_NS": "timestamp(9)",
+    "TIMESTAMPTZ_NS": "timestamptz(9)",
+    "TIME_NS": "time(9)",
+}
+"""The types whose nanoseconds DuckDB's Python API would drop, with their declared types."""
+_FRACTION: Final = re.compile(r"(?<=\.)[0-9]+")
 _MICROSECOND_DIGITS: Final = 6
 _INTEGER_TYPES: Final = frozenset({"TINYINT", "SMALLINT", "INTEGER", "BIGINT"})
 _PLAIN_TYPES: Final = _INTEGER_TYPES | {"VARCHAR"}
@@ -38,97 +50,81 @@ _SHORT_TYPES: Final = _INTEGER_TYPES | {
 }  # fmt: skip
 _SHORT_LENGTH_MAX: Final = 40
 _BATCH_ROWS: Final = 1_000
-_MESSAGE_LENGTH_MAX: Final = 200
-_FROM_END: Final = 2
-
-
-def _open_database(file: IO[bytes]) -> ParquetDatabase:
-    return ParquetDatabase(lambda: _file_system_of(file))
-
-
-def _file_system_of(file: IO[bytes]) -> Any:
-    """Return an fsspec file system in which every `memory://` path is this file, read-only."""
-    from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
-
-    size_bytes, lock = file.seek(0, _FROM_END), Lock()
-
-    class Handle(AbstractBufferedFile):  # type: ignore[misc]  # fsspec has no type stubs
-        def _fetch_range(self, start: int, end: int) -> bytes:
-            with lock:
-                file.seek(start)
-                return file.read(end - start)
-
-    class OneFile(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no type stubs
-        protocol = "memory"
-        cachable = False
-
-        def info(self, path: str, **_: Any) -> dict[str, Any]:
-            return {"name": path, "size": size_bytes, "type": "file"}
-
-        def modified(self, path: str) -> dt.datetime:  # noqa: ARG002
-            return dt.datetime.fromtimestamp(0, dt.UTC)
-
-        def _open(self, path: str, *_: Any, **__: Any) -> Any:
-            return Handle(self, path, cache_type="none", size=size_bytes)
-
-    return OneFile()
 
 
 def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
     with (
         options.spool(chunks) if options.spool else BytesIO(join_chunks(chunks)) as file,
-        _open_database(file) as memory,
+        ParquetDatabase(file) as memory,
     ):
         try:
-            cursor = memory.execute(_SELECT_ALL)
-            declared = [str(kind) for _, kind, *_ in cursor.description]
-            exact = [
-                str(name) for name, kind, *_ in cursor.description if str(kind) == _NANOSECOND_TYPE
-            ]
-            if exact:
-                texts = ", ".join(
-                    f"{identifier}::VARCHAR AS {identifier}" for identifier in map(quoted, exact)
-                )
-                cursor = memory.execute(_SELECT_ALL.replace("*", f"* REPLACE ({texts})"))
-            columns = [(str(column[0]), column[1]) for column in cursor.description]
-            read = dict(zip((name for name, _ in columns), cell_readers(columns), strict=True))
-            read.update(dict.fromkeys(exact, _instant))
+            pages, read, declared = _select(memory)
             number = 0
-            while rows := cursor.fetchmany(_BATCH_ROWS):
+            for rows in pages:
                 if options.in_blocks and (block := _block(number, rows, read, declared, options)):
                     yield block
                     number += len(rows)
                     continue
                 for row in rows:
-                    yield _record(number, row, read, options.record_bytes_max)
+                    yield _record(number, row, read, declared, options.record_bytes_max)
                     number += 1
         except (memory.error, UnsupportedValue) as error:
-            raise UnreadableInput(
-                f"cannot read the Parquet file: {_error_summary(error)}"
-            ) from None
+            raise UnreadableInput(f"cannot read the Parquet file: {error_summary(error)}") from None
+
+
+def _select(
+    memory: ParquetDatabase,
+) -> tuple[Iterator[list[Any]], dict[str, CellReader], FieldTypes]:
+    """Return the file's rows in pages, and the converter and declared type of each column."""
+    has_wide_decimals = bool(memory.execute(_WIDE_DECIMALS).fetchall())
+    cursor = memory.execute(_SELECT_ALL)
+    declared = {str(name): _declared(kind) for name, kind, *_ in cursor.description}
+    exact = [name for name, kind in declared.items() if kind in _NANOSECOND_TYPES.values()]
+    if exact:
+        texts = ", ".join(f"{name}::VARCHAR AS {name}" for name in map(quoted, exact))
+        cursor = memory.execute(_SELECT_ALL.replace("*", f"* REPLACE ({texts})"))
+    columns = [(str(column[0]), column[1]) for column in cursor.description]
+    read = dict(zip(declared, cell_readers(columns), strict=True))
+    read.update(dict.fromkeys(exact, _instant))
+    pages: Iterator[list[Any]] = iter(lambda: cursor.fetchmany(_BATCH_ROWS), [])
+    if has_wide_decimals:
+        try:
+            from molecule.component.formats.parquet_decimals import WideDecimals
+        except ImportError:
+            raise missing_library_error() from None
+        wide = WideDecimals(memory.file_system.open(PATH))
+        declared |= {columns[index][0]: kind for index, kind in wide.declared.items()}
+        pages = map(wide.restore, pages)
+    return pages, read, declared
+
+
+def _declared(kind: Any) -> str:
+    item = kind.children[0][1] if kind.id == "list" else kind
+    if item.id == "struct":
+        return nest({name: _declared(field) for name, field in item.children})
+    return _NANOSECOND_TYPES.get(str(kind), str(kind))
 
 
 def _instant(cell: str | None) -> str | None:
-    """Format a timestamp as ISO 8601, keeping its nanoseconds if it has any."""
+    """Format a time or timestamp as ISO 8601, keeping its nanoseconds if it has any."""
     if cell is None:
         return None
-    _, _, part = cell.partition(".")
-    is_longer = len(part) > _MICROSECOND_DIGITS
-    return cell.replace(" ", "T") if is_longer else dt.datetime.fromisoformat(cell).isoformat()
+    padded = _FRACTION.sub(lambda digits: digits[0].ljust(_MICROSECOND_DIGITS, "0"), cell)
+    return padded.replace(" ", "T").replace("+00", "+00:00")
 
 
 def _block(
     number: int,
     rows: Sequence[Sequence[Any]],
     read: Mapping[str, CellReader],
-    declared: Sequence[str],
+    declared: FieldTypes,
     options: ReadOptions,
 ) -> RecordBlock | None:
     """Return the rows by column, or None if one of them may be a bad record."""
     columns, size_bytes, longest = {}, 0, 0
     for (name, to), kind, cells in zip(
-        read.items(), declared, zip(*rows, strict=True), strict=True
+        read.items(), declared.values(), zip(*rows, strict=True), strict=True
     ):
         column = Column(list(cells), declared=kind)
         if kind not in _PLAIN_TYPES or column.kind is Kind.ANY:
@@ -146,7 +142,11 @@ def _block(
 
 
 def _record(
-    number: int, row: Sequence[Any], read: Mapping[str, CellReader], bytes_max: int
+    number: int,
+    row: Sequence[Any],
+    read: Mapping[str, CellReader],
+    types: FieldTypes,
+    bytes_max: int,
 ) -> ReadResult:
     line = number + 1
     try:
@@ -158,9 +158,4 @@ def _record(
         return BadRecord(
             number, line, f"the row is longer than the limit of {bytes_max} characters", b""
         )
-    return Record(number, line, value, size)
-
-
-def _error_summary(error: Exception) -> str:
-    """Return the error on one line, without the SQL statement, which the user did not write."""
-    return " ".join(str(error).partition("LINE 1:")[0].split())[:_MESSAGE_LENGTH_MAX]
+    return Record(number, line, value, size, types=types)

@@ -7,6 +7,7 @@ from typing import IO, Any, Final
 
 from molecule.component.formats.layouts import Layout
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import NO_TYPES, FieldTypes
 
 FORMATS: Final = (
     "csv", "fixed_width", "x12", "edifact", "hl7", "xml", "excel", "parquet", "json",
@@ -129,6 +130,8 @@ class Record(_Numbered):
     size_bytes: int = 0
     member: str = ""
     """The name of the archive member that holds the record, if the input is an archive."""
+    types: FieldTypes = field(default_factory=lambda: NO_TYPES, compare=False, repr=False)
+    """The types that the format or its layout declares for the fields of `value`."""
 
 
 @dataclass(frozen=True, slots=True)

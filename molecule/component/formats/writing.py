@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from io import BytesIO
-from itertools import chain
 from typing import Any, Final
 
 import orjson
@@ -25,13 +24,14 @@ from molecule.component.formats.layouts import (
     ParquetLayout,
     XmlLayout,
 )
-from molecule.component.formats.writers.parquet import write_parquet
+from molecule.component.formats.parquet_database import missing_library_error
 from molecule.component.formats.xml.writing import format_xml
 from molecule.expression.expression import data_error
 from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import NO_TYPES, FieldTypes, nest
 
 BATCH_FORMATS: Final = ("json", "json_lines", "csv", "fixed_width", "xml", "excel", "parquet")
 """The formats that `write_batches` supports."""
@@ -55,7 +55,12 @@ class Table:
 
 
 def write(
-    value: Any, format_: str, *, charset: str = "utf-8", layout: Layout | None = None
+    value: Any,
+    format_: str,
+    *,
+    charset: str = "utf-8",
+    layout: Layout | None = None,
+    types: FieldTypes = NO_TYPES,
 ) -> bytes:
     """Serialize `value`. Raises `StepError` (data) if the format cannot represent it."""
     if isinstance(value, Stored):
@@ -81,7 +86,8 @@ def write(
         return b"".join(_encode([format_edi(values, layout)], charset))
     if isinstance(layout, Hl7Layout):
         return hl7_bytes(values, layout, charset)
-    table = Table(len(values), lambda: [Rows(len(values), whole=Column(values))] if values else [])
+    rows = Rows(len(values), whole=Column(values, declared=nest(types)))
+    table = Table(len(values), lambda: [rows] if values else [])
     pieces: list[bytes] = []
     write_batches(table, format_, pieces.append, charset=charset, layout=layout)
     return b"".join(pieces)
@@ -97,10 +103,14 @@ def write_batches(
 ) -> None:
     """Pass `output` the bytes that `write` returns for the list of all values, piece by piece."""
     if isinstance(layout, ParquetLayout):
+        try:
+            from molecule.component.formats.writers.parquet import write_parquet
+        except ImportError:
+            raise missing_library_error() from None
         write_parquet(table.batches, layout, output)
     elif isinstance(layout, ExcelLayout):
         names = _columns(_rows_to_check(table), layout.columns, format_)
-        write_excel(names, chain.from_iterable(table.values()), table.count, layout, output)
+        write_excel(names, table.batches(), table.count, layout, output)
     else:
         for piece in _pieces(table, format_, charset, layout):
             output(piece)

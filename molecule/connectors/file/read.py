@@ -53,6 +53,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import nest, shared_type, unnest
 from molecule.scratch_files import spooled
 
 _CHUNK_BYTES: Final = 256 * 1024
@@ -156,13 +157,15 @@ class BaseRead:
             if builder := self.builder_of(call):
                 records = read_long(_with_progress(chunks, size_bytes, builder), declared)
                 values, count = _build_list(records, name, builder), builder.count
+                types = builder.types
             else:
-                values = tuple(_valid(record, name).value for record in read_all(chunks, declared))
-                count = len(values)
+                valid = [_valid(record, name) for record in read_all(chunks, declared)]
+                values, count = tuple(record.value for record in valid), len(valid)
+                types = unnest(shared_type([nest(record.types) for record in valid], values))
         except UnreadableInput as error:
             raise data_error(f"{name}: {error}", field="path") from None
         warnings = "".join(f"; warning: {warning}" for warning in declared.report.warnings)
-        return Reply(values, f"{name}: {count} records{warnings}")
+        return Reply(values, f"{name}: {count} records{warnings}", types=types)
 
     async def streamed_reply(
         self,
@@ -315,12 +318,12 @@ def _build_list(records: Iterable[ReadResult], name: str, builder: ListBuilder) 
     for record in records:
         if not isinstance(record, RecordBlock):
             valid = _valid(record, name)
-            builder.add(valid.value, valid.size_bytes)
+            builder.add(valid.value, valid.size_bytes, valid.types)
         elif (rows := record.value).columns:
             builder.add_columns(rows.columns, len(rows), rows.size_bytes)
         else:
             for value in rows.values():
-                builder.add(value, record.size_bytes // rows.count)
+                builder.add(value, record.size_bytes // rows.count, rows.types)
     return builder.finish()
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from molecule.call_timeouts import time_limit
+from molecule.component.batches.result_types import content_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -94,7 +95,10 @@ class BaseWrite:
         content: bytes | Stored = value
         format_ = _format_of(value) if self._format == "auto" else self._format
         if not isinstance(value, Stored) or format_ != "bytes":
-            content = writing.write(value, format_, charset=self._charset, layout=self._layout)
+            types = content_types(self._content, document, value, context.names)
+            content = writing.write(
+                value, format_, charset=self._charset, layout=self._layout, types=types
+            )
         return Request(f"write {name}", {"path": name, "content": content})
 
     def file_output(self, request: Request) -> FileOutput:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
+from molecule.component.batches.result_types import content_types
 from molecule.component.config import Config
 from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
@@ -159,7 +160,10 @@ class Content:
         Raises a data error if the format cannot represent the value.
         """
         value: Any = self._content.value(document, names) if self._content else document.value
-        return writing.write(value, self._format, charset=self._charset, layout=self._layout)
+        types = content_types(self._content, document, value, names)
+        return writing.write(
+            value, self._format, charset=self._charset, layout=self._layout, types=types
+        )
 
 
 def short_id(key: str, *, bytes_max: int) -> str:

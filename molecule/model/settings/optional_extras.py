@@ -27,7 +27,7 @@ EXTRAS: Final[Mapping[str, Extra]] = {
     "xml": Extra(("lxml",), ("xml",)),
     "xslt": Extra(("saxonche",), ("xml.transform",)),
     "excel": Extra(("openpyxl", "xlsxwriter"), ("excel",)),
-    "parquet": Extra(("duckdb", "fsspec"), ("parquet",)),
+    "parquet": Extra(("duckdb", "fsspec", "pyarrow"), ("parquet",)),
     "oracle": Extra(("oracledb", "sqlalchemy")),
     "sqlserver": Extra(("mssql_python", "sqlalchemy")),
     "sftp": Extra(("asyncssh",), ("sftp",)),

@@ -27,6 +27,7 @@ from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000
@@ -34,6 +35,8 @@ _PARTS_MAX: Final = 100_000
 _RECORD_BYTES_MAX: Final = 16 * 1024 * 1024
 _REPEATED_LENGTH_MAX: Final = 64 * 1024 * 1024
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
+_Part = tuple[Any, FieldTypes]
+"""A value, and the field types that its file declares."""
 
 
 @step(
@@ -137,7 +140,7 @@ class Split:
         if len(parts) > self._max:
             message = f"split: more than {self._max} parts (max)"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
-        return [Emit(None, part_of(document, index, value)) for index, value in enumerate(parts)]
+        return [Emit(None, part_of(document, index, *part)) for index, part in enumerate(parts)]
 
     def declared(self) -> ReadOptions:
         """Return the options for parsing a stored binary document into records.
@@ -161,17 +164,17 @@ class Split:
             members=self._members,
         )
 
-    def _items(self, document: Document, context: StepContext) -> Iterator[Any]:
+    def _items(self, document: Document, context: StepContext) -> Iterator[_Part]:
         value = self._path.value(document, context.names) if self._path else NOTHING
         if value is NOTHING:
             return iter(())
-        return iter(value if isinstance(value, list) else [value])
+        return ((item, NO_TYPES) for item in (value if isinstance(value, list) else [value]))
 
-    def _records(self, document: Document, context: StepContext) -> Iterator[Any]:
+    def _records(self, document: Document, context: StepContext) -> Iterator[_Part]:
         for name, content in select_contents(document, self._from, self._files):
             yield from self._parse(name, content, context)
 
-    def _parse(self, name: str, content: str | bytes, context: StepContext) -> Iterator[Any]:
+    def _parse(self, name: str, content: str | bytes, context: StepContext) -> Iterator[_Part]:
         options = self._options()
         if isinstance(content, str):
             content, options = content.encode(), replace(options, charset="utf-8", is_text=True)
@@ -185,7 +188,8 @@ class Split:
                     raise data_error(
                         f"{location}: {record.reason}", field="format", **record_facts(record, name)
                     )
-                yield from self._line_parts(record.value) if is_lines else [record.value]
+                for value in self._line_parts(record.value) if is_lines else [record.value]:
+                    yield value, record.types
         except UnreadableInput as error:
             raise data_error(f"{name or 'format'}: {error}", field="format") from None
         for warning in options.report.warnings:

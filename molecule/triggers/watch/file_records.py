@@ -134,7 +134,9 @@ def record_document(trigger: str, file: str, at: int, record: records.Record) ->
     media_type = "application/json"
     if isinstance(record.value, bytes):
         media_type = "application/octet-stream"
-    return Document(DocumentId(str(at)), record.value, media_type, {TRIGGER_PROPERTY: facts})
+    return Document(
+        DocumentId(str(at)), record.value, media_type, {TRIGGER_PROPERTY: facts}, record.types
+    )
 
 
 def flatten_arrays(parsed: Iterator[records.ReadResult]) -> Iterator[records.ReadResult]:

@@ -36,6 +36,17 @@ def typed_value(cell: Any, kind: str) -> Any:
     return None if is_blank(cell) else _CONVERTERS[kind](cell_value(cell))
 
 
+def declared_type(cell: Any, kind: str, value: Any) -> str:
+    """Return the SQL type of a cell whose document value does not show it, or else ""."""
+    if not isinstance(value, str) or kind == "text":
+        return ""
+    if kind in ("date", "date_time") or isinstance(cell.value, dt.date):
+        return "timestamp" if "T" in value else "date"
+    if isinstance(cell.value, dt.time):
+        return "time"
+    return "numeric" if kind == "number" else ""
+
+
 def padded_digits(cell: Any) -> str:
     """Return a whole number as a format such as `00000` or `000-000` shows it, or else ""."""
     value = cell.value

@@ -4,7 +4,13 @@ from itertools import chain, islice
 from typing import Any, Final
 
 from molecule.component.formats.decompression import join_chunks
-from molecule.component.formats.excel.cells import InvalidCell, is_blank, padded_digits, typed_value
+from molecule.component.formats.excel.cells import (
+    InvalidCell,
+    declared_type,
+    is_blank,
+    padded_digits,
+    typed_value,
+)
 from molecule.component.formats.excel.header import SAMPLE_ROWS, column_names, find_header
 from molecule.component.formats.excel.layout import ExcelLayout
 from molecule.component.formats.excel.workbook import (
@@ -149,7 +155,7 @@ class _SheetReader:
         self, number: int, line: int, cells: Sequence[Any], columns: Mapping[int, str]
     ) -> ReadResult:
         fields: dict[str, Any] = dict.fromkeys(columns.values())
-        size = 0
+        size, types = 0, {}
         for at, cell in enumerate(cells):
             name = columns.get(at)
             if cell.value is None or (name is None and is_blank(cell) and not self._is_legacy):
@@ -158,6 +164,8 @@ class _SheetReader:
                 if name is None:
                     raise InvalidCell(self._outside)
                 value = fields[name] = self._value(cell, name)
+                if declared := declared_type(cell, self._layout.kinds.get(name, ""), value):
+                    types[name] = declared
                 size += len(value) if isinstance(value, str) else _NUMBER_BYTES
                 if size > self._bytes_max:
                     raise InvalidCell(
@@ -171,7 +179,7 @@ class _SheetReader:
                 return BadRecord(
                     number, line, str(error), excerpt[:EXCERPT_BYTES], cell=cell_reference
                 )
-        return Record(number, line, fields, size)
+        return Record(number, line, fields, size, types=types)
 
     def _value(self, cell: Any, name: str) -> Any:
         kind = self._layout.kinds.get(name, "")

@@ -2,6 +2,8 @@
 
 Strings are always written as text, so external data can never become a formula. A value that Excel
 would truncate, round or alter raises a data error. Equal documents produce equal bytes.
+
+A decimal, date or timestamp of the source becomes such a cell, or text if Excel cannot hold it.
 """
 
 import datetime as dt
@@ -17,18 +19,26 @@ from molecule.component.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, Excel
 from molecule.component.formats.excel.workbook import missing_library_error
 from molecule.component.formats.writers import excel_sheet
 from molecule.expression.expression import data_error
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import Family, parse
 
 _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
 _CELLS_IN_MEMORY_MAX: Final = 200_000
 _FIRST_YEAR: Final = 1900
 _FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
+_KINDS: Final = {
+    **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),
+    Family.DATE: "date",
+    Family.TIMESTAMP: "date_time",
+}
+_BELOW_MILLISECONDS: Final = re.compile(r"[.,][0-9]{3}0*[1-9]")
 _NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
 
 
 def write_excel(
     names: Sequence[str],
-    rows: Iterable[Any],
+    batches: Iterable[Rows],
     count: int,
     layout: ExcelLayout,
     output: Callable[[bytes], None],
@@ -48,7 +58,7 @@ def write_excel(
     sheet = book.add_worksheet(layout.sheet or None)
     forms = {kind: book.add_format({"num_format": form}) for kind, form in _NUMBER_FORMATS.items()}
     if count * len(names) <= _CELLS_IN_MEMORY_MAX:
-        _Writer(sheet, forms, layout).write_table(names, rows)
+        _Writer(sheet, forms, layout).write_table(names, batches)
         book.close()
         output(file.getvalue())
         return
@@ -57,7 +67,7 @@ def write_excel(
     book.close()
     lines = range(layout.first_row - 1, layout.first_row - 1 + layout.has_header + count)
     with excel_sheet.replacing_cells(file.getvalue(), lines, len(names), output) as streamed:
-        _Writer(streamed, forms, layout).write_table(names, rows)
+        _Writer(streamed, forms, layout).write_table(names, batches)
 
 
 class _Writer:
@@ -66,17 +76,26 @@ class _Writer:
         self._forms = forms
         self._layout = layout
 
-    def write_table(self, names: Sequence[str], rows: Iterable[Any]) -> None:
+    def write_table(self, names: Sequence[str], batches: Iterable[Rows]) -> None:
         """Write the header and the rows."""
         first, kinds = self._layout.first_row - 1, self._layout.kinds
         if self._layout.has_header:
             for at, name in enumerate(names):
                 self.write(first, at, name, "text", name=name)
             first += 1
-        for line, row in enumerate(rows, first):
+        rows = (pair for one in batches for pair in zip(one.values(), one.row_types(), strict=True))
+        for line, (row, types) in enumerate(rows, first):
             for at, name in enumerate(names):
-                if row.get(name) is not None:
-                    self.write(line, at, row[name], kinds.get(name, ""), name=name)
+                if (value := row.get(name)) is None:
+                    continue
+                kind = kinds.get(name, "")
+                if not kind and name in types and (source := _KINDS.get(parse(types[name]).family)):
+                    try:
+                        self._write(line, at, value, source)
+                        continue
+                    except ValueError:
+                        kind = "text"
+                self.write(line, at, value, kind, name=name)
 
     def write(self, line: int, column: int, value: Any, kind: str, *, name: str) -> None:
         """Write one cell. `line` and `column` are 0-based."""
@@ -145,7 +164,7 @@ def _instant(value: Any, kind: str) -> dt.date:
         raise ValueError(
             f"expected an ISO 8601 {kind.replace('_', ' and ')}, got {_preview(value)}"
         ) from None
-    if isinstance(instant, dt.datetime) and (instant.tzinfo or instant.microsecond % 1_000):
+    if isinstance(instant, dt.datetime) and (instant.tzinfo or _BELOW_MILLISECONDS.search(value)):
         raise ValueError(f"Excel cannot store time zones or microseconds, got {_preview(value)}")
     if instant.year < _FIRST_YEAR:
         raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_preview(value)}")

@@ -11,6 +11,10 @@ class CallbackFile(RawIOBase):
     def __init__(self, output: Callable[[bytes], None]) -> None:
         self._output = output
 
+    def writable(self) -> bool:
+        """Return True."""
+        return True
+
     def write(self, content: Any) -> int:
         """Pass the bytes on and return their length."""
         self._output(bytes(content))

@@ -62,8 +62,8 @@ def test_parquet_types_are_inferred_from_all_batches(monkeypatch):
     expected = [value | {"bytes": cell} for value, cell in zip(values, encoded, strict=True)]
     assert values_of(content, "parquet") == expected
     assert write(values, "parquet", layout=read_layout("parquet", None)) == content
-    monkeypatch.setattr(parquet, "_INPUT_CELLS_MAX", 1)
-    assert in_batches(values, "parquet") == content
+    monkeypatch.setattr(parquet, "_GROUP_ROWS_MAX", 3)
+    assert values_of(in_batches(values, "parquet"), "parquet") == expected
 
 
 def test_parquet_keeps_infinite_numbers():

@@ -158,5 +158,5 @@ def test_parquet_blocks_have_the_values_of_rows_and_the_declared_types(tmp_path,
     assert len(block) == 2_000
     assert [column.declared for column in block.columns.values()] == [
         "BIGINT", "VARCHAR", "DECIMAL(9,2)", "DATE", "BIGINT[]", "DOUBLE", "VARCHAR",
-        "TIMESTAMP_NS",
+        "timestamp(9)",
     ]  # fmt: skip

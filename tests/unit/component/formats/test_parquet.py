@@ -10,8 +10,8 @@ from typing import Any
 import duckdb
 import pytest
 
-from molecule.component.formats import parquet
 from molecule.component.formats.layouts import read_layout
+from molecule.component.formats.parquet_database import ParquetDatabase
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 from molecule.component.formats.writing import write
@@ -57,7 +57,7 @@ def test_written_rows_are_read_back() -> None:
 def test_types_of_columns_are_those_of_the_layout() -> None:
     types = {"amount": "DECIMAL(12,2)", "day": "DATE", "at": "TIMESTAMP", "id": "DECIMAL(38,0)"}
     row = {"amount": "12.50", "day": "2026-03-01", "at": "2026-03-01T10:00:00", "id": "1" * 38}
-    with parquet._open_database(BytesIO(written([row, {}], **types))) as memory:
+    with ParquetDatabase(BytesIO(written([row, {}], **types))) as memory:
         result = memory.execute("DESCRIBE FROM 'memory://file.parquet'").fetchall()
     assert [kind for _, kind, *_ in result] == [
         "DECIMAL(12,2)",
@@ -131,7 +131,7 @@ def test_damage_is_told() -> None:
 def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "duckdb", None)
     with pytest.raises(StepError, match=r"with the `parquet` extra") as raised:
-        written([{"a": 1}])
+        values(written([{"a": 1}]))
     assert raised.value.error_code == "missing_library"
 
 
@@ -139,7 +139,7 @@ def test_the_database_has_no_access_to_files_or_urls(tmp_path: Path) -> None:
     (other := tmp_path / "other.txt").write_text("secret")
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
-        parquet._open_database(BytesIO(b"given")) as memory,
+        ParquetDatabase(BytesIO(b"given")) as memory,
     ):
         for path in (other, f"memory:///..{other}", f"https://127.0.0.1:{server.getsockname()[1]}"):
             with pytest.raises(duckdb.Error):

@@ -1,0 +1,117 @@
+"""Convert the columns of a batch to Arrow arrays. Import this module only when it is needed.
+
+Invariant: a conversion is exact, or it returns None.
+"""
+
+import re
+import uuid
+from decimal import Decimal
+from typing import Any, Final
+
+import pyarrow as pa
+
+from molecule.component.sql_columns import json_text
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.field_types import Family, parse
+
+DECIMAL_DIGITS_USUAL: Final = 38
+"""Most programs read no wider decimals."""
+DECIMAL_DIGITS_MAX: Final = 76
+_MICROSECOND_DIGITS: Final = 6
+_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789", b"0" * 9)
+_DECIMAL_SHAPE: Final = re.compile(rb'null|"-?(0*)(?:\.(0+))?"')
+_NOT_FINITE: Final = ("NaN", "Infinity", "-Infinity")
+_SMALL_INTEGERS: Final = {
+    **dict.fromkeys(("smallint", "int2"), pa.int16()),
+    **dict.fromkeys(("integer", "int", "int4"), pa.int32()),
+}
+_TYPES: Final = {
+    Family.BOOLEAN: pa.bool_(),
+    Family.FLOAT: pa.float64(),
+    Family.BINARY: pa.binary(),
+    Family.DATE: pa.date32(),
+    Family.UUID: pa.uuid(),
+    Family.JSON: pa.json_(),
+}
+
+
+def arrow_type(declared: str) -> Any:
+    """Return the Arrow type for a declared type, which is a string if Parquet has no better one."""
+    family, size, scale = parse(declared)
+    unit = "ns" if (size or 0) > _MICROSECOND_DIGITS else "us"
+    match family:
+        case Family.INTEGER:
+            return _SMALL_INTEGERS.get(declared.lower(), pa.int64())
+        case Family.DECIMAL if size and size <= DECIMAL_DIGITS_MAX:
+            return (pa.decimal128 if size <= DECIMAL_DIGITS_USUAL else pa.decimal256)(size, scale)
+        case Family.TIME:
+            return pa.time64(unit)
+        case Family.TIMESTAMP:
+            return pa.timestamp(unit)
+        case Family.TIMESTAMP_WITH_ZONE:
+            return pa.timestamp(unit, "UTC")
+    return _TYPES.get(family, pa.string())
+
+
+def exact_array(column: Column, type_: Any) -> Any | None:
+    """Return the column as an array of this type, or None if a value does not fit exactly."""
+    try:
+        return _converted(column, type_)
+    except (ValueError, TypeError, OverflowError):
+        return None
+
+
+def decimal_digits(column: Column) -> tuple[int, int] | None:
+    """Return the most digits before and after the point, or None if a value is no decimal."""
+    content = _as_decimals(column).json.replace(b'"0.', b'".').replace(b'"-0.', b'".')
+    whole = fraction = 0
+    for shape in set(content[1:-1].translate(_DIGITS_AS_ZEROS).split(b",")):
+        if (match := _DECIMAL_SHAPE.fullmatch(shape)) is None:
+            return None
+        whole, fraction = max(whole, len(match[1] or "")), max(fraction, len(match[2] or ""))
+    return whole, fraction
+
+
+def _as_decimals(column: Column) -> Column:
+    if column.kind is Kind.TEXT:
+        return column
+    cells = (
+        format(Decimal(repr(one)), "f") if type(one) is float else one for one in column.values
+    )
+    return Column([None if cell is None else str(cell) for cell in cells], Kind.TEXT)
+
+
+def _converted(column: Column, type_: Any) -> Any | None:
+    if pa.types.is_decimal(type_):
+        # Arrow's cast overflows without an error.
+        column = _as_decimals(column)
+        digits = decimal_digits(column)
+        fits = digits and digits[0] <= type_.precision - type_.scale and digits[1] <= type_.scale
+        return _texts(column).cast(type_) if fits else None
+    if type_ == pa.json_():
+        return pa.array([None if one is None else json_text(one) for one in column.values], type_)
+    if type_ in (pa.string(), pa.uuid()) or pa.types.is_temporal(type_):
+        return _from_texts(column, type_) if column.kind is Kind.TEXT else None
+    values, classes = column.values, {int}
+    if type_ == pa.float64():
+        values = [float(one) if one in _NOT_FINITE else one for one in values]
+        classes = {int, float}
+    elif type_ == pa.binary():
+        values, classes = column.with_bytes().values, {bytes}
+    elif type_ == pa.bool_():
+        classes = {bool}
+    found = {int} if column.kind is Kind.INTEGER else set(map(type, values)) - {type(None)}
+    return pa.array(values, type_) if found <= classes else None
+
+
+def _from_texts(column: Column, type_: Any) -> Any:
+    if type_ == pa.uuid():
+        return pa.array([one and uuid.UUID(one).bytes for one in column.values], type_)
+    if pa.types.is_time(type_):
+        instants = pa.array([one and f"1970-01-01T{one}" for one in column.values], pa.string())
+        return instants.cast(pa.timestamp(type_.unit)).cast(type_)
+    return _texts(column).cast(type_)
+
+
+def _texts(column: Column) -> Any:
+    return pa.array(column.values, pa.string())
