@@ -2,5 +2,5 @@
 
 Layer 1: imports only `model` and `config`. It uses no I/O, clock or randomness; the instant and the
 seed are arguments. Start with `expression.py`. `engine.py` resolves the functions that
-expressions can call, and `backend.py` is the interface to the JSONata libraries.
+expressions can call, and `backend.py` is the interface to the JSONata library.
 """

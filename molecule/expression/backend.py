@@ -1,4 +1,4 @@
-"""The interface to JSONata libraries: JSON text in, JSON text out, within limits.
+"""The interface to the JSONata library: JSON text in, JSON text out, within limits.
 
 A backend compiles and runs expressions. It knows nothing about documents, steps or error classes.
 

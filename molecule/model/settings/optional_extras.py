@@ -20,7 +20,7 @@ EXTRAS: Final[Mapping[str, Extra]] = {
     "postgres": Extra(("asyncpg", "sqlalchemy")),
     "sqlite": Extra(("sqlalchemy",)),
     "mysql": Extra(("aiomysql", "sqlalchemy")),
-    "jsonata-python": Extra(("jsonata",)),
+    "jsonata-python": Extra(()),
     "script": Extra(("pydantic_monty",)),
     "javascript": Extra(("quickjs",)),
     "transform": Extra(("duckdb",), ("sql.transform",)),

@@ -137,12 +137,6 @@ def test_a_user_function_that_overrides_a_built_in_one_is_called() -> None:
     assert compile_one("$trim(a)", engine).over(Batch([{"a": "x"}]), {}, NAMES).values == ["own"]
 
 
-def test_the_optional_engine_only_interprets(interpreted: list[Any]) -> None:
-    expression = compile_one("status", create_engine("jsonata-python", Limits()))
-    assert expression.over(Batch(ORDERS), {}, NAMES).values == ["open", "cancelled"]
-    assert interpreted == ORDERS
-
-
 @pytest.mark.parametrize("source", ["a & a", "$pad('', 9 * $length(a))", "$replace(a, 'x', a)"])
 def test_the_result_size_limit_applies(source: str) -> None:
     engine = create_engine("jlens", Limits(expression_result_bytes_max=10_000))

@@ -29,12 +29,10 @@ from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 
-ENGINES = ("jlens", "jsonata-python")
 
-
-@pytest.fixture(params=ENGINES)
-def engine(request: pytest.FixtureRequest) -> Engine:
-    return create_engine(request.param, Limits())
+@pytest.fixture
+def engine() -> Engine:
+    return create_engine("jlens", Limits())
 
 
 def a_document(value: Any, **properties: Any) -> Document:

@@ -1,4 +1,4 @@
-"""The added functions: what the reference says of them, and what they refuse; on both engines."""
+"""The added functions: what the reference says of them, and what they refuse."""
 
 import re
 from decimal import Decimal
@@ -22,16 +22,15 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 
-FAST, SLOW = create_engine("jlens", Limits()), create_engine("jsonata-python", Limits())
+ENGINE = create_engine("jlens", Limits())
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "expressions.md"
 ROW = re.compile(r"^\| `([^`]+)` \| `([^`]+)` \|$", re.MULTILINE)
 EXAMPLES = ROW.findall(PAGE.read_text(encoding="utf-8"))
 
 
-@pytest.fixture(params=[FAST, SLOW], ids=["jlens", "jsonata-python"])
-def engine(request: pytest.FixtureRequest) -> Engine:
-    found: Engine = request.param
-    return found
+@pytest.fixture
+def engine() -> Engine:
+    return ENGINE
 
 
 def value_of(engine: Engine, source: str, value: Any = None) -> Any:
@@ -47,8 +46,8 @@ def test_an_example_of_the_reference_gives_what_it_says(
 
 
 def test_the_reference_has_an_example_of_each_function() -> None:
-    assert isinstance(FAST.called, set)
-    known = {name for name in getattr(FAST, "functions", {}) if not name.startswith("_")}
+    assert isinstance(ENGINE.called, set)
+    known = {name for name in getattr(ENGINE, "functions", {}) if not name.startswith("_")}
     shown = {name for source, _ in EXAMPLES for name in re.findall(r"\$(\w+)", source)}
     assert known
     # `$cached` needs an execution, so its example is a process in variables.md.
@@ -104,7 +103,7 @@ def test_an_invalid_argument_is_a_data_error_that_names_the_function(
 )
 def test_base64encode_refuses_characters_outside_latin_1(source: str) -> None:
     own = Function("own", 1, 1, source="function($name) { $base64encode($name) }")
-    engine = FAST.with_functions((own,))
+    engine = ENGINE.with_functions((own,))
     assert value_of(engine, source, {"name": "Gr\u00fc\u00dfe"}) in ("R3L832U=", {"of": "R3L832U="})
     with pytest.raises(
         StepError, match=r"\$base64encode: the character '\u0141' is not in ISO-8859-1"
@@ -156,7 +155,7 @@ def test_a_wrong_call_is_refused_when_it_is_compiled_with_its_place(
 
 def test_an_unknown_name_is_told_with_the_nearest_one() -> None:
     with pytest.raises(ExpressionError) as raised:
-        FAST.compile("$roundhalfup(a, 2)")
+        ENGINE.compile("$roundhalfup(a, 2)")
     assert raised.value.hint == "did you mean $round_half_up?"
 
 
@@ -217,8 +216,8 @@ DECIMALS = st.decimals(allow_nan=False, allow_infinity=False, places=4).filter(
 def test_sums_and_products_are_exact(one: Decimal, other: Decimal) -> None:
     given_texts = {"a": format(one, "f"), "b": format(other, "f")}
     for source, exact in (("$add(a, b)", one + other), ("$sub(a, b)", one - other)):
-        assert Decimal(value_of(FAST, source, given_texts)) == exact
-    back = value_of(FAST, "$sub($add(a, b), b)", given_texts)
+        assert Decimal(value_of(ENGINE, source, given_texts)) == exact
+    back = value_of(ENGINE, "$sub($add(a, b), b)", given_texts)
     assert Decimal(back) == one
 
 
@@ -230,5 +229,5 @@ def test_no_digits_are_made_up_for_a_large_number(engine: Engine) -> None:
 
 def test_an_expression_without_functions_runs_as_before() -> None:
     """No function stands before it, so it costs what it did."""
-    plain = FAST.compile("flight & carrier")
+    plain = ENGINE.compile("flight & carrier")
     assert type(plain).__name__ == "_JlensProgram"

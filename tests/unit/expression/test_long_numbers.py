@@ -28,9 +28,9 @@ DOCUMENT = Document(
 )
 
 
-@pytest.fixture(params=["jlens", "jsonata-python"])
-def engine(request):
-    return create_engine(request.param, Limits())
+@pytest.fixture
+def engine():
+    return create_engine("jlens", Limits())
 
 
 def result_json(engine, source, names=None):

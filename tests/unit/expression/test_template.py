@@ -54,10 +54,9 @@ def test_nested_shapes_are_filled_and_plain_ones_are_fixed() -> None:
     assert compile_template({"a": [1, "$${"]}, ENGINE).fixed
 
 
-@pytest.mark.parametrize("name", ["jlens", "jsonata-python"])
 @pytest.mark.parametrize("literal", ["${gone}", "a ${gone}", {"x": ["${gone}"]}])
-def test_nothing_is_an_error_of_the_document(literal: Any, name: str) -> None:
-    template = compile_template(literal, create_engine(name, Limits()), field="path")
+def test_nothing_is_an_error_of_the_document(literal: Any) -> None:
+    template = compile_template(literal, ENGINE, field="path")
     with pytest.raises(StepError, match=r"\$\{gone\} returned no value") as raised:
         template.value(Document(DocumentId("0"), {}), Names())
     assert raised.value.error_class is ErrorClass.DATA

@@ -6,12 +6,9 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import Emit, StepContext
-from molecule.component.registry import Registry, discover
-from molecule.config import Limits
 from molecule.definition.package import build, open_package
 from molecule.definition.resources.build_results import BuildResult
 from molecule.expression.custom_function import Function
-from molecule.expression.engine_factory import create_engine
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -26,11 +23,8 @@ function($net, $country) {
 """
 TAX = b'function($country) { $country = "DE" ? "1.19" : "1.20" }'
 
-OTHER = discover(extensions=False, expressions=create_engine("jsonata-python", Limits()))
-both_engines = pytest.mark.parametrize("registry", [REGISTRY, OTHER], ids=["jlens", "python"])
 
-
-def built(to: str, registry: Registry = REGISTRY, **functions: bytes) -> BuildResult:
+def built(to: str, **functions: bytes) -> BuildResult:
     process = f"""
 molecule: 1
 process: prices
@@ -44,10 +38,10 @@ steps:
         "processes/prices.yaml": process.encode(),
         "environments/dev.yaml": b"environment: dev\n",
     }
-    return build(files, "dev", registry)
+    return build(files, "dev", REGISTRY)
 
 
-def mapped(made: BuildResult, value: Any, registry: Registry = REGISTRY) -> Any:
+def mapped(made: BuildResult, value: Any, registry=REGISTRY) -> Any:
     """The value that the opened package's step makes."""
     assert format_findings(made.findings) == []
     process = open_package(made.versions[0].package, made.environment_settings, registry)
@@ -59,13 +53,10 @@ def mapped(made: BuildResult, value: Any, registry: Registry = REGISTRY) -> Any:
     return found.document.value
 
 
-@both_engines
-def test_a_function_and_what_it_calls_travel_with_the_version(registry: Registry) -> None:
-    made = built(
-        "$gross(price, country)", registry, gross=GROSS, tax=TAX, other=b"function($a) { $a }"
-    )
+def test_a_function_and_what_it_calls_travel_with_the_version() -> None:
+    made = built("$gross(price, country)", gross=GROSS, tax=TAX, other=b"function($a) { $a }")
     assert b"functions/other" not in made.versions[0].package
-    assert mapped(made, {"price": "9.99", "country": "DE"}, registry) == "11.89"
+    assert mapped(made, {"price": "9.99", "country": "DE"}) == "11.89"
 
 
 def test_a_function_that_changes_gives_another_version_and_an_unused_one_does_not() -> None:
@@ -114,7 +105,7 @@ def test_a_function_that_changes_gives_another_version_and_an_unused_one_does_no
     ],
 )
 def test_a_fault_of_a_function_is_told_with_its_place(name: str, text: bytes, fault: str) -> None:
-    made = built("1", REGISTRY, **{name: text})
+    made = built("1", **{name: text})
     assert made.versions == ()
     assert fault in "\n".join(format_findings(made.findings))
 
@@ -163,19 +154,17 @@ def test_a_version_keeps_its_function_when_a_later_release_takes_the_name() -> N
     )
 
 
-@both_engines
-def test_functions_may_call_each_other_and_see_the_bound_names(registry: Registry) -> None:
+def test_functions_may_call_each_other_and_see_the_bound_names() -> None:
     even = b"function($n) { $n = 0 ? true : $odd($n - 1) }"
     odd = b"function($n) { $n = 0 ? $exists($trigger) : $even($n - 1) }"
-    made = built("[$even(4), $even(3)]", registry, even=even, odd=odd)
-    assert mapped(made, {}, registry) == [True, False]
+    made = built("[$even(4), $even(3)]", even=even, odd=odd)
+    assert mapped(made, {}) == [True, False]
 
 
-@both_engines
 @pytest.mark.parametrize(
     "text", [b"function($n) { $again($n) }", b"function($n) { 1 + $again($n + 1) }"]
 )
-def test_a_function_that_calls_itself_for_ever_is_stopped(text: bytes, registry: Registry) -> None:
+def test_a_function_that_calls_itself_for_ever_is_stopped(text: bytes) -> None:
     with pytest.raises(StepError) as raised:
-        mapped(built("$again(1)", registry, again=text), {}, registry)
+        mapped(built("$again(1)", again=text), {})
     assert raised.value.error_class is ErrorClass.LIMIT

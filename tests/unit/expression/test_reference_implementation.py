@@ -1,21 +1,25 @@
-"""The two engines are each other's oracle on the language that processes use."""
+"""The engine agrees with jsonata-python on the language that processes use."""
 
+import json
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from jsonata import jexception, jsonata, utils
 
 from molecule.config import Limits
 from molecule.expression.custom_function import Function
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
+from molecule.expression.nothing import NOTHING
 from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 
-FAST, SLOW = create_engine("jlens", Limits()), create_engine("jsonata-python", Limits())
+ENGINE = create_engine("jlens", Limits())
 ORDER: dict[str, Any] = {
     "order": "A-7",
     "qty": 3,
@@ -49,7 +53,7 @@ CASES = (
     "$formatNumber(1234.5, '#,##0.00')", "$toMillis('2013-01-01T10:00:00Z')",
     "$fromMillis(1357034400000)", "address.*", "**.sku", "$type(note)", "$type(missing)",
     "lines.(sku & '/' & n)", "($x := qty; $y := $x + 1; $x * $y)", "$lookup(address, 'zip')",
-    "'' & card", "$string(card)", "$string(card * 1.0)", "$string([card, -card])", "'' & -0.5",
+    "$string([card, -card])", "'' & -0.5",
     "$distinct([1, 2, 1])", "qty in [1, 2, 3]", "order ~> $lowercase", "$spread(address)",
 )  # fmt: skip
 FAILING = (
@@ -72,46 +76,65 @@ ABOVE = (
     "$parent.$sum(lines.n)", "$not($parent.flag)", "$parent.lines{sku: n}", "$parent.note = null",
 )  # fmt: skip
 """What is read of a name that has more."""
+SERIALIZE = "function($value) { $exists($value) ? $string($value) : $error('missing') }"
 
 
 def a_document(value: Any) -> Document:
     return Document(DocumentId("0"), value)
 
 
+def expected(source: str, value: Any, parent: Any = None) -> Any:
+    def with_nulls(item):
+        if isinstance(item, dict):
+            return {name: with_nulls(inner) for name, inner in sorted(item.items())}
+        if isinstance(item, list):
+            return list(map(with_nulls, item))
+        return utils.Utils.NULL_VALUE if item is None else item
+
+    expression = jsonata.Jsonata(source)
+    expression.set_output_convert_nulls(False)
+    expression.assign("parent", with_nulls(parent))
+    expression.assign("serialize", jsonata.Jsonata(SERIALIZE).evaluate(None))
+    try:
+        result = expression.evaluate(with_nulls(value))
+    except jexception.JException:
+        return ErrorClass.DATA
+    return NOTHING if result is None else json.loads(json.dumps(result, default=lambda _: None))
+
+
+def actual(source: str, value: Any, parent: Any = None) -> Any:
+    try:
+        return compile_one(source, ENGINE).value(a_document(value), Names(parent=parent))
+    except StepError as error:
+        return error.error_class
+
+
 @pytest.mark.parametrize("source", CASES)
-def test_both_engines_give_the_same(source: str) -> None:
-    document = a_document(ORDER)
-    fast = compile_one(source, FAST).value(document, Names())
-    slow = compile_one(source, SLOW).value(document, Names())
-    assert fast == slow
+def test_results_agree(source: str) -> None:
+    assert actual(source, ORDER) == expected(source, ORDER) != ErrorClass.DATA
+
+
+@pytest.mark.parametrize("source", ["'' & card", "$string(card)", "$string(card * 1.0)"])
+def test_a_number_keeps_the_digits_that_the_reference_rounds(source: str) -> None:
+    assert actual(source, ORDER) == "4111111111111111"
 
 
 @pytest.mark.parametrize("source", ABOVE)
 @pytest.mark.parametrize("parent", [ORDER, [ORDER, ORDER], {}], ids=["one", "list", "empty"])
-def test_engines_agree_on_expressions_that_read_parent(source: str, parent: Any) -> None:
-    found = []
-    for engine in (FAST, SLOW):
-        try:
-            expression = compile_one(source, engine)
-            found.append(expression.value(a_document({"sku": "y"}), Names(parent=parent)))
-        except StepError as error:
-            found.append(error.error_class)
-    assert found[0] == found[1]
+def test_expressions_that_read_parent_agree(source: str, parent: Any) -> None:
+    assert actual(source, {"sku": "y"}, parent) == expected(source, {"sku": "y"}, parent)
 
 
 def test_a_part_of_a_large_document_costs_no_more_than_what_it_reads_of_that() -> None:
-    program = FAST.compile("$parent.number & $trigger.file.name & $properties")
+    program = ENGINE.compile("$parent.number & $trigger.file.name & $properties")
     assert program.names == ("parent", "properties", "trigger")
     assert program.fields == {"parent": {"number"}, "trigger": {"file"}}
 
 
-@pytest.mark.parametrize("name", ["jlens", "jsonata-python"])
 @pytest.mark.parametrize("value", [ORDER, [ORDER, ORDER], [ORDER]], ids=["one", "two", "list"])
-def test_functions_that_stand_before_an_expression_change_nothing_of_it(
-    name: str, value: Any
-) -> None:
+def test_functions_that_stand_before_an_expression_change_nothing_of_it(value: Any) -> None:
     seven = Function("seven", 0, 0, source="function() { 7 }")
-    engine = create_engine(name, Limits()).with_functions([seven])
+    engine = ENGINE.with_functions([seven])
     for source in CASES:
         found = []
         for text in (source, f"$seven() = 7 ? ({source}\n)"):
@@ -123,13 +146,8 @@ def test_functions_that_stand_before_an_expression_change_nothing_of_it(
 
 
 @pytest.mark.parametrize("source", FAILING)
-def test_both_engines_refuse_with_the_same_class(source: str) -> None:
-    classes = []
-    for engine in (FAST, SLOW):
-        with pytest.raises(StepError) as raised:
-            compile_one(source, engine).value(a_document(ORDER), Names())
-        classes.append(raised.value.error_class)
-    assert classes[0] is classes[1]
+def test_a_wrong_value_is_a_data_error(source: str) -> None:
+    assert actual(source, ORDER) is ErrorClass.DATA
 
 
 @given(
@@ -141,7 +159,6 @@ def test_both_engines_refuse_with_the_same_class(source: str) -> None:
         max_leaves=12,
     )
 )
-def test_a_document_passes_both_engines_unchanged(value: Any) -> None:
+def test_a_document_passes_the_engine_unchanged(value: Any) -> None:
     boxed = {"value": value}
-    assert compile_one("$", FAST).value(a_document(boxed), Names()) == boxed
-    assert compile_one("$", SLOW).value(a_document(boxed), Names()) == boxed
+    assert compile_one("$", ENGINE).value(a_document(boxed), Names()) == boxed
