@@ -38,6 +38,7 @@ class Target:
     reads: int = 0
     rows: list[Any] = field(default_factory=list)
     """The values that `target.source` reads."""
+    types: dict[str, str] = field(default_factory=dict)
     failures: dict[str, list[tuple[ErrorClass, bool]]] = field(default_factory=dict)
     """Planned failures by step path, one per call: the error class and whether the effect
     happened.
@@ -212,7 +213,7 @@ class ReadRows(Read):
 class Source(Read):
     async def perform(self, client: Target, request: Request, call: CallContext) -> Reply:
         call.before_send()
-        return Reply(tuple(client.rows))
+        return Reply(tuple(client.rows), types=client.types)
 
 
 @operation("target.upsert", _SPEC)

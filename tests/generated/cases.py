@@ -2,7 +2,7 @@
 
 import random
 import zlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from itertools import count
 
@@ -25,6 +25,7 @@ class Case:
     rows: list
     is_read: bool = True
     """Whether a step reads the rows, which are otherwise the execution's input."""
+    is_modelled: bool = True
 
     @property
     def process(self):
@@ -206,6 +207,10 @@ STEPS = {
     "raise": (3, lambda _: {"code": "NO"}),
     "script": (0.2, lambda _: {"code": "return document['n'] + 1", "output": {"into": "out"}}),
     "dedup": (1, lambda d: {"key": d.pick("k", "id"), "scope": d.pick("a", "b")}),
+    "table.put": (0.5, lambda _: {"table": "t", "key": "k", "value": "${id}"}),
+    "table.get": (0.5, lambda _: {"table": "t", "key": "k", "output": {"into": "out"}}),
+    "table.delete": (0.2, lambda _: {"table": "t", "key": "k"}),
+    "sql.transform": (0.01, lambda _: {"statement": "SELECT id FROM documents ORDER BY id DESC"}),
     "variable.set": (1.5, lambda _: {"set": {"total": "$variables.total + 1"}}),
     "cache.add": (1, lambda _: {"cache": "c", "indexes": {"i": "id"}}),
     "cache.find": (
@@ -238,7 +243,7 @@ def _registered():
     return sorted(registry().steps.keys() & STEPS.keys())
 
 
-def generate(seed, without=()):
+def generate(seed, without=(), *, is_modelled=True):
     """Return the first case of this seed for which the model specifies one outcome."""
     draw = Draw(seed)
     while True:
@@ -247,6 +252,8 @@ def generate(seed, without=()):
             draw.row(number) for number in range(draw.pick(0, 1, 2, 3, 3, 5, 5, 8, 8, 9, 9, 16))
         ]
         case = Case(seed, draw.steps(3), rows, is_read=not rows or draw.random() < 0.9)
+        if not is_modelled:
+            return replace(case, is_modelled=False)
         try:
             case.expected()
         except Unspecified:

@@ -4,24 +4,20 @@ import copy
 import json
 import random
 import traceback
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from molecule.config import Limits
-from molecule.engine.protocol.events import RequestPerformed
 from molecule.model.encoding import payload
-from tests.fakes.batched_execution import BATCH_SIZES, BatchedExecution
-from tests.fakes.executions import a_process, documents
-from tests.fakes.keyed_execution import KeyedExecution
-from tests.fakes.target import Target
+from tests.fakes.batched_execution import BATCH_SIZES
+from tests.fakes.executions import a_process
 from tests.generated.cases import registry
 from tests.generated.reference.errors import Outcome
 from tests.generated.reference.ordering import all_steps
-from tests.generated.reference.steps import NAMES
-from tests.unit.cluster.builders import Replica
+from tests.generated.reference.steps import NAMES, PER_LIST, WRITES
+from tests.generated.runs import History, NotResumable, play, uses_cluster
 
 _TABLES = {"names": "k,name\n" + "".join(f"{key},{name}\n" for key, name in NAMES.items())}
-_LIMITS = (Limits(), Limits(work_per_checkpoint_ms_max=0, effects_per_checkpoint_max=2))
-_ONCE = ("target.tell", "target.insert")
+_ORDER_MATTERS = {*PER_LIST, "variable.set", "cache.add", "cache.clear", "repeat"}
+ONCE = ("target.tell", "target.insert")
 
 
 class InvalidCase(Exception):
@@ -39,35 +35,6 @@ class Difference:
 
     def __str__(self):
         return f"{self.aspect}, {self.run}\n  expected: {self.expected}\n  actual:   {self.actual}"
-
-
-class _Run(BatchedExecution):
-    """An execution whose in-doubt effects are resolved truthfully after each crash."""
-
-    def __init__(self, *arguments, crashes, **options):
-        super().__init__(*arguments, **options)
-        self.points, self._crashes, self._performed = 0, crashes, set()
-        self.crash = self._is_crash_point
-
-    def _is_crash_point(self, *_):
-        self.points += 1
-        return self.points in self._crashes
-
-    def _started(self):
-        for key in self.kept.intents:
-            self.answer(key, "done" if key in self._performed else "not_done")
-        return super()._started()
-
-    def _perform(self, item, at_ms):
-        event = super()._perform(item, at_ms)
-        if isinstance(event, RequestPerformed):
-            self._performed.add(item.effect_key)
-        return event
-
-
-class _KeyedRun(_Run, KeyedExecution):
-    def __init__(self, *arguments, **options):
-        super().__init__(Replica(), "e1", *arguments, **options)
 
 
 def build(case):
@@ -104,29 +71,32 @@ def _aspects(outcome, unordered):
     return {
         "state": outcome.state,
         "dead letters": _by_step(outcome.dead_letters, outcome.dead_letters),
-        "targets": _by_step(outcome.targets, unordered),
-        "result": _text(outcome.result),
+        "targets": _by_step(outcome.targets, outcome.targets),
+        "result": ", ".join(sorted(map(_text, outcome.result))),
+        "order of writes": _by_step(outcome.targets, unordered),
+        "order of the result": _text(outcome.result),
     }
 
 
-def _observe(run, steps, unordered):
-    """Run an execution, and return the aspects of the model and those that runs must share."""
-    finish = run.run(attempts_max=2_000)
+def _observe(run, repeatable, unordered):
+    """Return the aspects that the model predicts, and those that all runs must share."""
+    finish = run.finishes[-1]
     outcome, seen = Outcome(finish.state.value), set()
     result = finish.documents if outcome.state == "COMPLETED" else ()
     outcome.result = [document.value for document in result]
     for key, body in run.target.received:
         step = key.split("/")[-2]
-        # After a crash, an idempotent request may arrive again with the same key and body.
-        if (key, body) not in seen or steps[step]["type"] in _ONCE or run.attempts == 1:
+        if (key, body) not in seen or step not in repeatable:
             outcome.targets.setdefault(step, []).append(payload.decode_value(body))
         seen.add((key, body))
     for letter in run.letters:
         step = letter.stood_at.rpartition("/")[2]
         outcome.dead_letters.setdefault(step, []).append(letter.document.value)
+    rejected = [letter.document for letter in run.letters]
     return _aspects(outcome, unordered) | {
-        "document ids": [document.id for document in result],
-        "property names": [sorted(document.properties) for document in result],
+        "document ids": {document.id: _text(document.value) for document in result},
+        "property names": {document.id: sorted(document.properties) for document in result},
+        "field types": sorted((one.id, _text(_types(one))) for one in (*result, *rejected)),
         "effect keys": sorted(seen),
         "dead letter ids": sorted(
             (one.stood_at, one.document.id, one.failure.step, one.failure.code)
@@ -136,39 +106,64 @@ def _observe(run, steps, unordered):
     }
 
 
+def _types(document):
+    """Return the declared types of the strings, which would otherwise be written as text."""
+    fields = document.fields or {}
+    return {n: kind for n, kind in document.types.items() if isinstance(fields.get(n), str)}
+
+
+def _unguarded_writes(steps):
+    """Yield the writes whose failure fails the execution at once."""
+    for step in steps:
+        if step.on_error == "fail" and step.type != "try":
+            if step.type in WRITES:
+                yield step.id
+            for path in step.paths.values():
+                yield from _unguarded_writes(path)
+
+
+def _disturbed(history, run, steps, model, chance):
+    """Return a history that must end like this undisturbed run."""
+    writes = list(_unguarded_writes(run.process.definition.steps))
+    if writes and model and not uses_cluster(run.process) and chance.random() < 0.25:
+        return replace(history, outage=(chance.choice(writes), chance.randrange(3)))
+    if any(step["type"] in ONCE and "output" in step for step in steps):
+        return history  # A crash would lose the reply.
+    crashes = tuple(sorted(int(chance.random() * run.points) + 1 for _ in range(3)))
+    # Other documents overtake one that is in doubt, which matters to some steps and failures.
+    may_overtake = model and not model.has_raised and not uses_cluster(run.process)
+    may_overtake = may_overtake and not any(step["type"] in _ORDER_MATTERS for step in steps)
+    return replace(history, crashes=crashes, resolves_late=bool(may_overtake))
+
+
 def check(case):
     """Return the first difference, or None. Raises `InvalidCase` or `Unspecified`."""
-    steps = {step["id"]: step for step in all_steps(case.steps)}
-    unordered = {one["id"] for one in all_steps(s for s in steps.values() if "concurrency" in s)}
-    expected, process = _aspects(case.expected(), unordered), build(case)
-    kind = _KeyedRun if any(step["type"] == "dedup" for step in steps.values()) else _Run
+    steps, model = list(all_steps(case.steps)), case.expected() if case.is_modelled else None
+    concurrent = [step for step in steps if step["type"] == "foreach" and "concurrency" in step]
+    unordered = {step["id"] for step in all_steps(concurrent)}
+    expected, process = _aspects(model, unordered) if model else {}, build(case)
+    idempotent = {one.id for one in process.definition.all_steps() if one.type not in ONCE}
     chance = random.Random(case.seed)
-    # The reply to a `once` request is lost in a crash, so the outcome would differ.
-    may_crash = not any(step["type"] in _ONCE and "output" in step for step in steps.values())
-    crashing_size, limits = chance.choice(BATCH_SIZES), chance.choice(_LIMITS)
-    plans = [(size, ()) for size in reversed(BATCH_SIZES)]
-    while plans:
-        size, crashes = plans.pop(0)
-        name = f"batch size {size}" + (f", crashes at {crashes}" if crashes else "")
-        rows = copy.deepcopy(case.rows)
-        run = kind(
-            process,
-            documents({}) if case.is_read else documents(*rows),
-            target=Target(rows=rows),
-            batch_rows=size,
-            seed=case.seed,
-            crashes=crashes,
-            limits=limits if size == crashing_size else _LIMITS[0],
-        )
+    chosen = History(chance.choice(BATCH_SIZES), checkpoints_often=chance.random() < 0.5)
+    histories = [chosen if size == chosen.size else History(size) for size in BATCH_SIZES]
+    while histories:
+        history = histories.pop()
         try:
-            actual = _observe(run, steps, unordered)
+            run = play(process, case, history)
+        except NotResumable:
+            continue
         except Exception as error:  # noqa: BLE001 - reported as a difference, and shrunk
-            return Difference(type(error).__name__, name, "no error", traceback.format_exc(-4))
-        for aspect, value in actual.items():
-            if expected.setdefault(aspect, value) != value:
+            return Difference(type(error).__name__, history, "no error", traceback.format_exc(-4))
+        repeatable = idempotent if history.crashes or not model else ()
+        for aspect, value in _observe(run, repeatable, unordered).items():
+            is_free = history.resolves_late and aspect.startswith("order")
+            if not is_free and expected.setdefault(aspect, value) != value:
                 failure = run.finishes[-1].failure
-                name += f" ({failure.step}: {failure.message})" if failure else ""
-                return Difference(aspect, name, expected[aspect], value)
-        if may_crash and size == crashing_size and not crashes:
-            plans.append((size, sorted(int(chance.random() * run.points) + 1 for _ in range(3))))
+                cause = f" ({failure.step}: {failure.message})" if failure else ""
+                return Difference(aspect, f"{history}{cause}", expected[aspect], value)
+        if (
+            history is chosen
+            and (other := _disturbed(history, run, steps, model, chance)) != chosen
+        ):
+            histories.insert(0, other)
     return None

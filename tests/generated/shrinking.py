@@ -9,6 +9,7 @@ from tests.generated.reference.expressions import Unspecified
 from tests.generated.reference.ordering import nested_lists
 
 _OPTIONAL = {"when", "on_error", "else", "default", "finally", "each", "take", "size", "merge", "v"}
+_OPTIONAL |= {"when_empty", "retries", "undo", "concurrency"}
 
 
 def _without(fields, name):

@@ -22,6 +22,8 @@ class Outcome:
     """The bodies that each write step delivered, in order."""
     dead_letters: dict = field(default_factory=dict)
     """The rejected values, by the step at which a redrive would start."""
+    has_raised: bool = False
+    """Whether an error left its step, so that other documents may have been affected."""
 
 
 @dataclass
@@ -111,6 +113,7 @@ class Context:
         if action == "continue":
             return [row.with_properties({"error": failure.step})]
         if action == "fail":
+            self.outcome.has_raised = True
             self._catch_alone(row, failure)
             return []
         if action != "drop":

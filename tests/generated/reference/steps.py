@@ -73,6 +73,16 @@ def _dedup(step, row, context):
     return [row] if is_new else context.end(row)
 
 
+def _table(step, row, context):
+    name = "table", key(row["k"])
+    if step["type"] != "table.get":
+        context.state[name] = row["id"] if step["type"] == "table.put" else None
+        return [row]
+    if context.state.get(name) is None:
+        raise BadRow
+    return [row.holding(context.state[name])]
+
+
 def _write(step, row, context):
     body = evaluate(step["body"], row, context) if "body" in step else row.value
     checks = step["type"] in ("target.upsert", "target.insert")
@@ -115,6 +125,7 @@ PER_ROW = {
     "stop": lambda *_: [],
     "raise": _raise,
     "script": _script,
+    **dict.fromkeys(("table.put", "table.get", "table.delete"), _table),
     "dedup": _dedup,
     "variable.set": _set_variable,
     "cache.add": _cache_add,
@@ -193,6 +204,11 @@ def _join(step, rows, context):
     return outputs
 
 
+def _select_ids(step, rows, context):
+    ids = sorted((row["id"] for row in rows), reverse=True)
+    return rows[0].children([{"id": one} for one in ids])
+
+
 def _assert(step, rows, context):
     if "that" in step and not all(evaluate(step["that"], row, context) for row in rows):
         raise BadRow
@@ -226,7 +242,8 @@ PER_LIST = {
     "combine": _combine,
     "running_total": _running_total,
     "join": _join,
+    "sql.transform": _select_ids,
     "assert": _assert,
 }
-MERGING = ("aggregate", "combine", "join")
+MERGING = ("aggregate", "combine", "join", "sql.transform")
 """The steps whose output may stem from several documents."""
