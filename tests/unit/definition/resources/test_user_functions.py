@@ -24,7 +24,7 @@ function($net, $country) {
 TAX = b'function($country) { $country = "DE" ? "1.19" : "1.20" }'
 
 
-def built(to: str, **functions: bytes) -> BuildResult:
+def built(to: str, registry=REGISTRY, **functions: bytes) -> BuildResult:
     process = f"""
 molecule: 1
 process: prices
@@ -38,7 +38,7 @@ steps:
         "processes/prices.yaml": process.encode(),
         "environments/dev.yaml": b"environment: dev\n",
     }
-    return build(files, "dev", REGISTRY)
+    return build(files, "dev", registry)
 
 
 def mapped(made: BuildResult, value: Any, registry=REGISTRY) -> Any:
