@@ -9,13 +9,15 @@ Invariant: no event makes the interpreter repeat a step whose checkpoint is comm
 """
 
 from collections import deque
+from functools import partial
 from typing import assert_never
 
 from molecule.component.child_execution import PART
 from molecule.component.clients.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
 from molecule.definition.resources.build_results import RunnableProcess
-from molecule.engine.batches import progress, pure_steps
+from molecule.engine.batches import progress, windows
+from molecule.engine.batches.continuations import Suspension
 from molecule.engine.checkpoints import commits, environment_values, positions
 from molecule.engine.checkpoints.commits import Committer
 from molecule.engine.control import (
@@ -101,6 +103,7 @@ class Interpreter:
         self._run = Run(process, facts, limits)
         self._run.observer = observer
         self._committer = Committer()
+        self._suspension: Suspension | None = None
 
     @property
     def is_finished(self) -> bool:
@@ -109,10 +112,29 @@ class Interpreter:
 
     def handle(self, event: Event) -> list[Instruction]:
         """Apply an event and return the instructions that follow from it."""
-        run = self._run
+        run, suspension = self._run, self._suspension
         if self.is_finished:
             return []
-        run.now_ms = event.at_ms
+        if suspension is None:
+            run.now_ms = event.at_ms
+            self._apply(event)
+        elif not suspension.ends_with(run, event):
+            return []
+        self._settle()
+        while suspension is not None and suspension.events and not run.continuations:
+            self._apply(suspension.events.popleft())
+            self._settle()
+        if run.continuations:
+            self._suspension = suspension or Suspension()
+            self._suspension.start(run)
+        else:
+            self._suspension = None
+            self._committer.flush(run)
+        instructions, run.instructions = run.instructions, []
+        return instructions
+
+    def _apply(self, event: Event) -> None:
+        run = self._run
         match event:
             case Started():
                 self._start(event)
@@ -135,9 +157,15 @@ class Interpreter:
                 self._on_timer(event)
             case _:
                 assert_never(event)
+
+    def _settle(self) -> None:
+        """Make all progress that needs no further event."""
+        run = self._run
         self._advance()
         if run.deferred_roots and not run.is_busy and not run.paused:
             self._resume_detached()
+        if run.load is not None and not run.is_busy:
+            commits.merge_result(run)
         if run.variables is not None and not run.is_busy:
             self._change_phase(run.variables)
         while run.undoable and not run.is_busy:
@@ -147,19 +175,16 @@ class Interpreter:
             if not compensation.start_for_execution(run, failure):
                 break
             self._advance()
-        self._committer.flush(run)
-        instructions, run.instructions = run.instructions, []
-        return instructions
 
     def pause(self) -> list[Instruction]:
         """Return a commit that saves all progress, so that the attempt can end early.
 
         The caller may omit its intents, because none of their requests was sent. The result is
-        empty while another commit is in flight. The next owner repeats any instruction that has not
-        finished.
+        empty while another commit or a `ContinueWithBatches` is in flight. The next owner repeats
+        any instruction that has not finished.
         """
         run = self._run
-        if self.is_finished:
+        if self.is_finished or self._suspension is not None:
             return []
         run.wants_commit = True
         self._committer.flush(run)
@@ -192,8 +217,7 @@ class Interpreter:
             run.close(Failure(ErrorClass.PERMANENT, "cancelled", "the execution was cancelled"))
         if event.deadline_in_ms == _DEADLINE_PASSED_MS:
             _time_out(run)
-        for sequence in list(walk(run.roots[0])) if run.roots else ():
-            _resume(run, sequence)
+        _resume_main(run)
 
     def _change_phase(self, variables: ExecutionVariables) -> None:
         """Start the process once its variables are loaded, or save them once it has ended."""
@@ -208,8 +232,7 @@ class Interpreter:
             persistent_variables.start_saving(run, variables, commits.result(run, completed, None))
         else:
             return
-        for sequence in list(walk(run.roots[0])):
-            _resume(run, sequence)
+        _resume_main(run)
         self._advance()
 
     def _resume_detached(self) -> None:
@@ -251,10 +274,7 @@ class Interpreter:
             case StepRan(), Local():
                 sequences.on_step_ran(run, frame, event)
             case BatchesRan(), Batched():
-                if sequences.may_continue(run, frame.sequence):
-                    pure_steps.on_ran(run, frame, event)
-            case BatchesRan(), Effects():
-                effects.on_expanded(run, frame, event)
+                sequences.on_batches_ran(run, frame, event)
             case PartsRead(), Streamed():
                 streaming.on_batch_read(run, frame, event)
             case RequestsPrepared(), Effects():
@@ -290,22 +310,27 @@ class Interpreter:
 
     def _advance(self) -> None:
         self._run_ready()
+        if self._run.continuations:
+            return
         for frame in shared_effect_keys.release_queued(self._run):
             effects.proceed(self._run, frame)
             self._run_ready()
 
     def _run_ready(self) -> None:
         run = self._run
-        while (
+        while not run.continuations and (
             run.ready
             or run.raised
+            or run.resumable
             or (run.drains and failure_propagation.resume_drained(run))
             or (run.variables is not None and variable_access.wake_writer(run, run.variables))
         ):
             while run.raised:
                 sequence, failure = run.raised.popleft()
                 failure_propagation.unwind(run, sequence, failure)
-            if run.ready:
+            if run.resumable:
+                effects.proceed(run, run.resumable.pop(0))
+            elif run.ready and not run.continuations:
                 sequences.advance(run, run.ready.popleft())
 
 
@@ -314,10 +339,23 @@ def _place_inputs(run: Run) -> None:
     first = None if run.inputs else _NO_INPUT
     inputs, error = DocumentList(run.inputs), run.parent_context.error
     run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
+    if inputs.has_batches:
+        progress.of(run)
     if run.facts.begins_at:
         start_at_step.start(run, run.inputs)
         if run.variables is not None:
             redriven_variables.restore(run, run.variables)
+
+
+def _resume_main(run: Run) -> None:
+    """Resume every frame of the main sequence."""
+    for block in windows.blocks_with_batches(run) if run.load is not None else ():
+        if not run.has_store:
+            run.with_batches(block.node, partial(_resume_main, run))
+            return
+        windows.open_inputs(run, block)
+    for sequence in list(walk(run.roots[0])) if run.roots else ():
+        _resume(run, sequence)
 
 
 def _resume(run: Run, sequence: Sequence) -> None:
@@ -332,7 +370,9 @@ def _resume(run: Run, sequence: Sequence) -> None:
                 streaming.read_next(run, sequence.inner)
         case Batched():
             if sequences.may_continue(run, sequence):
-                pure_steps.proceed(run, sequence.inner)
+                run.with_batches(
+                    sequence.inner.node, partial(sequences.resume_batched, run, sequence.inner)
+                )
         case Compensation():
             pass  # its only child is resumed separately
         case Paths() | Foreach() | Try() | Repeat() | Branches():

@@ -37,7 +37,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Awaited,
     Commit,
-    ExpandBatches,
+    ContinueWithBatches,
     FailedDocument,
     Finish,
     PerformRequest,
@@ -252,7 +252,7 @@ class SimulatedExecution:
                     case StartTimer():
                         due_ms = self._now_ms + instruction.delay_ms
                         heapq.heappush(self._timers, (due_ms, instruction.timer))
-                    case ReadParts() | RunBatches() | ExpandBatches():
+                    case ReadParts() | RunBatches() | ContinueWithBatches():
                         # Mocked responses are held in memory, so no document is ever stored.
                         invariant(False, "a test case cannot have stored documents")
                     case Commit():

@@ -6,7 +6,7 @@ from molecule.component.contract import CallContext, Reply
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import BatchesRan, RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import ExpandBatches, RunBatches
+from molecule.engine.protocol.instructions import ContinueWithBatches, RunBatches
 from molecule.model.errors import StepError
 from molecule.worker.batches import step_calls
 from molecule.worker.batches.in_memory import InMemoryDocuments, InMemoryLists, result_of
@@ -33,7 +33,7 @@ class BatchedExecution(Execution):
         self.documents = InMemoryDocuments()
         self.documents.contents = self.stored.parts
         self.batch_calls = []
-        """Every `RunBatches` and `ExpandBatches` so far."""
+        """Every `RunBatches` and `ContinueWithBatches` so far."""
 
     def facts(self):
         return replace(super().facts(), batches=True)
@@ -51,7 +51,7 @@ class BatchedExecution(Execution):
         return started
 
     def _event(self, item):
-        if not isinstance(item, RunBatches | ExpandBatches):
+        if not isinstance(item, RunBatches | ContinueWithBatches):
             return super()._event(item)
         self.batch_calls.append(item)
         outputs = result_of(self.lists.run(item))

@@ -3,6 +3,7 @@
 Invariant: these methods give the same documents and errors as the component's ordinary methods.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn, Protocol, runtime_checkable
@@ -26,6 +27,21 @@ class RowsOutcome:
     errors: Mapping[int, StepError] = field(default_factory=dict)
     paths: Mapping[str, Rows] = field(default_factory=dict)
     """The rows that go down each of the step's paths instead of to the next step."""
+
+    @classmethod
+    def routed(
+        cls, rows: Rows, choices: Sequence[str | None], errors: Mapping[int, StepError]
+    ) -> "RowsOutcome":
+        """Send each row without an error down its chosen path, or with None to the next step."""
+        groups: dict[str | None, list[int]] = defaultdict(list)
+        for index, path in enumerate(choices):
+            if index not in errors:
+                groups[path].append(index)
+        parts = {
+            path: rows if len(own) == rows.count else rows.take(own) for path, own in groups.items()
+        }
+        paths = {path: part for path, part in parts.items() if path is not None}
+        return cls(parts.get(None, Rows(0)), errors, paths)
 
 
 @runtime_checkable

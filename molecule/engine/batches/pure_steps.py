@@ -1,177 +1,174 @@
-"""Run a step on a list that contains batches, or expand the batches if the step needs documents.
+"""Run a pure step, or select the input of a block, on a list that contains batches.
 
 A step that works row by row gets one batch per call, so a checkpoint can fall between any two. A
-list step gets all batches in one call.
+list step gets all batches in one call. All functions must run inside `Run.with_batches`.
 """
 
-from enum import Enum, auto
+from dataclasses import replace
 from itertools import takewhile
 
-from molecule.component.batches.contract import LongListStep, RowsStep
-from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
-from molecule.engine.batches import progress
+from molecule.definition.process.model import StepNode
+from molecule.engine.batches import progress, unpacking
+from molecule.engine.control import blocks
 from molecule.engine.flow import (
+    block_results,
+    early_return,
     error_catching,
     step_contexts,
     step_outcomes,
     variable_access,
     whole_list_operations,
 )
-from molecule.engine.protocol.events import BatchesRan, FailedRow
+from molecule.engine.protocol.events import SELECTED, BatchesRan, BatchOutcome
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import ExpandBatches, RunBatches, StepNote
+from molecule.engine.protocol.instructions import RunBatches, StepNote
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Batched, Foreach, Scope, Sequence
+from molecule.engine.state.frames import Batched, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document, count_documents, is_batch
+from molecule.model.document import Document, is_batch
 
 
-class _Mode(Enum):
-    ROWS = auto()
-    LIST = auto()
-    EXPAND = auto()
-
-
-def start(run: Run, sequence: Sequence, node: StepNode) -> None:
-    """Start the sequence's current step, whose input contains batches."""
-    if node.kind == "operation" and node.spec.per == "list" and sequence.is_incomplete:
+def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
+    """Start the sequence's current step; return False if it sends requests or waits instead."""
+    is_operation = node.kind == "operation"
+    if unpacking.pauses(node) or (is_operation and not unpacking.takes_whole_batches(node)):
+        return False
+    if is_operation and node.spec.per == "list" and sequence.is_incomplete:
         run.fail_step(sequence, whole_list_operations.incomplete(node))
-        return
-    sequence.inner = frame = Batched(sequence, node, started_at_ms=run.now_ms)
-    proceed(run, frame)
+    elif _is_block(node) and node.when is None and not block_results.into_field(node):
+        blocks.start(run, sequence, node, sequence.documents, DocumentList())
+    else:
+        sequence.inner = frame = Batched(sequence, node, started_at_ms=run.now_ms)
+        proceed(run, frame)
+    return True
 
 
 def proceed(run: Run, frame: Batched) -> None:
     """Make the next call, or complete the step if its input is exhausted."""
     sequence, node, items = frame.sequence, frame.node, frame.sequence.documents.items
-    mode = _mode(run, sequence, node)
-    if frame.failure is None and mode is _Mode.EXPAND:
-        run.call(frame, ExpandBatches(variable_access.next_call(run, node), node, tuple(items)))
-        return
-    while frame.next < len(items) and error_catching.has_failed_input(sequence, items[frame.next]):
-        frame.next += 1
     if frame.next >= len(items):
-        _record_in_timeline(run, frame)
-        run.complete(sequence, frame.outputs)
+        _complete(run, frame)
         return
-    is_whole = mode is _Mode.LIST and frame.failure is None
+    is_whole = frame.failure is None and unpacking.takes_whole_batches(node)
+    if is_whole:  # Release 0.4.0 gave `assert` one batch at a time.
+        frame.next, frame.outputs = 0, DocumentList()
     documents = tuple(items) if is_whole else _next_documents(run, items, frame.next)
     frame.taken = len(documents)
-    if frame.failure is not None:
-        run.call(frame, ExpandBatches(variable_access.next_call(run, node), node, documents))
-        return
     call = variable_access.next_call(run, node)
     context = step_contexts.for_batch(run, sequence, node, documents[0])
-    run.call(frame, RunBatches(call, node, documents, context))
+    if error_catching.rejects_rows(sequence, node):
+        context = replace(context, rejected=[])
+    is_shared = step_contexts.share_names(run, sequence, documents)
+    names_of = None if is_shared else step_contexts.NameResolver(run, sequence).names
+    keeps_parents = run.process.definition.reads_parent
+    run.call(
+        frame,
+        RunBatches(
+            call, node, documents, context, is_whole, names_of, frame.failure, keeps_parents
+        ),
+    )
 
 
 def on_ran(run: Run, frame: Batched, event: BatchesRan) -> None:
-    """Handle the output of one call."""
-    sequence, outputs = frame.sequence, event.outputs
+    """Handle the outcome of one call."""
+    sequence, node, outcome = frame.sequence, frame.node, event.outputs
     frame.duration_us += event.duration_us
-    is_expanding = frame.failure is not None or _mode(run, sequence, frame.node) is _Mode.EXPAND
-    if isinstance(outputs, Failure):
-        frame.failed = outputs
-        if is_expanding:
-            _record_in_timeline(run, frame)
-            run.fail_step(sequence, outputs)
-            return
-        # A list step fails for all its documents, because the error cannot be attributed to one.
-        frame.failure, frame.next, frame.outputs = outputs, 0, DocumentList()
-        proceed(run, frame)
+    if isinstance(outcome, Failure):
+        _on_failure(run, frame, outcome)
         return
-    if is_expanding and frame.failure is None:
-        expanded = (item for item in outputs if isinstance(item, Document))
-        sequence.documents, sequence.inner = DocumentList(expanded), None
-        run.ready.append(sequence)
-        return
-    if frame.node.kind == "operation":
+    if node.kind == "operation":
         # The output depends on the cluster's state, so no request may use it before a checkpoint.
         run.progress.results += 1
         run.progress.effects = run.progress.results
     variable_access.apply_changes(run, event.call)
-    frame.detail = frame.detail or "\n".join(event.notes)
-    for output in outputs:
-        if isinstance(output, FailedRow):
-            is_continued = _fail_row(run, frame, output.document, output.failure)
-        elif frame.failure is not None:
-            is_continued = _fail_row(run, frame, output, frame.failure)
-        else:
-            frame.outputs.append(output)
-            continue
-        if not is_continued:
-            return
+    notes = (frame.detail, *event.notes, *step_outcomes.respond(run, outcome.answers))
+    if len(frame.detail) <= run.limits.timeline_text_length_max:
+        frame.detail = "\n".join(filter(None, notes))
+    frame.bypassed += outcome.bypassed
+    if outcome.ends:
+        _record_in_timeline(run, frame)
+        early_return.stop(run, sequence)
+        return
+    if not _apply(run, frame, outcome):
+        _record_in_timeline(run, frame)
+        return
     frame.next += frame.taken
-    progress.record_step(run, frame.node, sequence.documents, frame.next, frame.started_at_ms)
+    progress.record_step(run, node, sequence.documents, frame.next, frame.started_at_ms)
     proceed(run, frame)
 
 
-def _fail_row(run: Run, frame: Batched, document: Document, failure: Failure) -> bool:
-    """Apply `on_error` to a document; return False if nothing continues."""
-    frame.failed = frame.failed or failure
-    outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, failure)
-    if outputs is None or frame.sequence.dropped:
+def _on_failure(run: Run, frame: Batched, failure: Failure) -> None:
+    """Fail the documents of a call whose error cannot be attributed to one of them."""
+    frame.failed = failure
+    if frame.failure is None and unpacking.takes_whole_batches(frame.node):
+        frame.failure = failure
+        proceed(run, frame)
+    else:
         _record_in_timeline(run, frame)
-        return False
-    frame.outputs.extend(outputs)
-    return True
+        run.fail_step(frame.sequence, failure)
 
 
-def _mode(run: Run, sequence: Sequence, node: StepNode) -> _Mode:
-    if (node.kind == "operation" and not _is_like_list_step(node)) or any(node.paths.values()):
-        return _Mode.EXPAND
-    # The documents of one batch share their `$parent`, and are not registered as parents.
-    reads_parent = run.process.definition.reads_parent
-    is_plain = node.when is None and node.output.mode is OutputMode.REPLACE
-    if node.spec.by_row and (is_plain or node.spec.per != "list"):
-        keeps_ids = isinstance(node.component, RowsStep)
-        return _Mode.ROWS if keeps_ids or not reads_parent else _Mode.EXPAND
-    step = node.component
-    is_supported = isinstance(step, LongListStep) and step.takes_long_lists and is_plain
-    mixes_parents = reads_parent and len(set(map(_parent_of, sequence.documents))) > 1
-    is_possible = is_supported and not mixes_parents and _has_one_origin(sequence)
-    return _Mode.LIST if is_possible else _Mode.EXPAND
+def _apply(run: Run, frame: Batched, outcome: BatchOutcome) -> bool:
+    """Move the documents of one call on; return False if nothing continues."""
+    sequence, node = frame.sequence, frame.node
+    for parent in outcome.parents:
+        run.register_parent(sequence, parent)
+    for row in outcome.failed:
+        frame.failed = frame.failed or row.failure
+        continuing = step_outcomes.apply_on_error(run, sequence, node, row.document, row.failure)
+        if continuing is None or sequence.dropped:
+            if node.spec.returns:
+                _return_rows_before(run, frame, outcome, row.document)
+            return False
+    frame.outputs.extend(outcome.onward)
+    for path, documents in outcome.routed.items():
+        frame.routed.setdefault(path, DocumentList()).extend(documents)
+    return not sequence.dropped
 
 
-def _is_like_list_step(node: StepNode) -> bool:
-    """Return whether an operation takes the whole list, and no setting treats it as a document."""
-    is_plain = node.on_error is OnError.FAIL and node.when_empty in (None, WhenEmpty.RUN)
-    return node.spec.per == "list" and is_plain and not (node.undo or node.config.in_verify)
+def _return_rows_before(run: Run, frame: Batched, outcome: BatchOutcome, failed: Document) -> None:
+    """Return the rows that had reached a `return` step before the row that failed it."""
+    position = run.lists.index(frame.sequence.documents).origin
+    selected = [*frame.routed.get(SELECTED, ()), *outcome.routed.get(SELECTED, ())]
+    if earlier := run.lists.select(selected, lambda name: position(name) < position(failed.id)):
+        early_return.on_return_step(run, frame.sequence, earlier.items)
 
 
-def _has_one_origin(sequence: Sequence) -> bool:
-    """Return whether all documents descend from the same input of the innermost block."""
-    block = sequence.parent
-    if not isinstance(block, Scope):
-        return block is None
-    return len(block.inputs) == 1 or (isinstance(block, Foreach) and block.size == 1)
+def _complete(run: Run, frame: Batched) -> None:
+    sequence, node, outputs = frame.sequence, frame.node, frame.outputs
+    if frame.failed is not None or not (_is_block(node) or frame.bypassed == sequence.count):
+        _record_in_timeline(run, frame)
+    if not frame.routed:
+        run.complete(sequence, outputs)
+    elif _is_block(node):
+        blocks.start(run, sequence, node, frame.routed[SELECTED], outputs)
+    elif node.spec.returns:
+        outputs.extend(early_return.on_return_step(run, sequence, frame.routed[SELECTED].items))
+        run.complete_in_order(sequence, outputs)
+    else:
+        blocks.start_paths(run, sequence, node, frame.routed, outputs)
+
+
+def _is_block(node: StepNode) -> bool:
+    return node.spec.per.startswith("block")
 
 
 def _next_documents(run: Run, items: list[Document], start: int) -> tuple[Document, ...]:
-    """Return the batch at `start`, or else the siblings up to the next batch."""
-    first = items[start]
-    if is_batch(first):
-        return (first,)
-    parent = _parent_of(first)
+    """Return the batch at `start`, or else the documents up to the next batch."""
     following = items[start : start + run.limits.batch_size.short_list_max]
-    return tuple(
-        takewhile(lambda item: not is_batch(item) and _parent_of(item) == parent, following)
-    )
-
-
-def _parent_of(document: Document) -> str:
-    return document.id.rpartition(".")[0]
+    return tuple(takewhile(lambda item: not is_batch(item), following)) or (items[start],)
 
 
 def _record_in_timeline(run: Run, frame: Batched) -> None:
     failure = frame.failed
+    output_count = sum(listed.count for listed in (frame.outputs, *frame.routed.values()))
     note = StepNote(
         frame.node.path,
         frame.node.type,
         frame.started_at_ms,
         frame.duration_us,
-        count_documents(frame.sequence.documents),
-        count_documents(frame.outputs),
+        frame.sequence.count - frame.bypassed,
+        0 if _is_block(frame.node) else max(output_count - frame.bypassed, 0),
         error=failure.message if failure else "",
         error_code=failure.code if failure else "",
         detail=frame.detail,

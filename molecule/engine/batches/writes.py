@@ -13,9 +13,10 @@ from molecule.component.batches.contract import NO_BATCHES, BatchOperation
 from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.batches import windows
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import BatchWrite, ExpandBatches
+from molecule.engine.protocol.instructions import BatchWrite
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batching, Effects, Sequence
 from molecule.engine.state.run_state import Run
@@ -68,8 +69,10 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     if state.is_refused:
         return None
     if is_batch(first):
+        if _needs_documents(run, frame.sequence, first):
+            return None
         if first.value.count > limit:
-            _replace_current(frame, state, first.value.divide(first, limit))
+            windows.replace_current(frame, first.value.divide(first, limit))
         count, span = min(first.value.count, limit), 1
     elif frame.node.effect is Effect.ONCE:
         count = span = 1
@@ -92,17 +95,6 @@ def needs(run: Run, state: Batching) -> int:
     if state.needs is None or results - state.needs >= run.limits.effects_per_checkpoint_max:
         state.needs = results
     return state.needs
-
-
-def expand_current(run: Run, frame: Effects) -> None:
-    """Have the current batch replaced by its documents."""
-    current = frame.sequence.documents[frame.next]
-    run.call(frame, ExpandBatches(run.next_number(), frame.node, (current,)))
-
-
-def on_expanded(frame: Effects, state: Batching, documents: list[Document]) -> None:
-    """Replace the current batch by its documents."""
-    _replace_current(frame, state, documents)
 
 
 def current(frame: Effects) -> tuple[Document, ...]:
@@ -205,9 +197,8 @@ def _count_plain(run: Run, frame: Effects, limit: int) -> int:
     return len(candidates)
 
 
-def _replace_current(frame: Effects, state: Batching, parts: list[Document]) -> None:
-    """Replace the current batch by its parts, and remove the finished documents from the input."""
-    items = frame.sequence.documents.items
-    state.removed += count_documents(items[: frame.next])
-    frame.sequence.documents = DocumentList([*parts, *items[frame.next + 1 :]])
-    frame.next = 0
+def _needs_documents(run: Run, sequence: Sequence, batch: Document) -> bool:
+    """Return whether the engine must look at each row of a batch before it is written."""
+    return error_catching.has_failed_siblings(sequence) or not step_contexts.share_names(
+        run, sequence, [batch]
+    )

@@ -14,6 +14,8 @@ def encode(frame: Batched, documents: Callable[[DocumentList], list[Any]]) -> di
     return {
         "batched": frame.next,
         "outputs": documents(frame.outputs),
+        "routed": [[name, documents(listed)] for name, listed in frame.routed.items()],
+        "bypassed": frame.bypassed,
         "failure": frame.failure.to_dict() if frame.failure else None,
         "failed": frame.failed.to_dict() if frame.failed else None,
         "started": frame.started_at_ms,
@@ -33,6 +35,8 @@ def restore(
         node,
         tree["batched"],
         outputs=documents(tree["outputs"]),
+        routed={name: documents(listed) for name, listed in tree.get("routed", ())},
+        bypassed=tree.get("bypassed", 0),
         failure=failures.from_dict(tree["failure"]) if tree["failure"] else None,
         failed=failures.from_dict(tree["failed"]) if tree["failed"] else None,
         started_at_ms=tree["started"],

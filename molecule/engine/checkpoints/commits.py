@@ -32,7 +32,7 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.engine.recovery import resume_points, version_checks
 from molecule.engine.state import document_lists
-from molecule.engine.state.document_lists import in_input_order, merge_in_order, reinsert
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates
@@ -297,6 +297,18 @@ def _allowed_failures(run: Run) -> int:
     return int(total * Fraction(str(bound.percent)) / 100)
 
 
+def merge_result(run: Run) -> None:
+    """Prepare the result of a completed execution, if that means merging lists with batches."""
+    is_merged = run.merged_result is not None or (len(run.roots) < 2 and not run.returned)
+    if is_merged or attempt_outcome(run)[0] is not ExecutionState.COMPLETED:
+        return
+
+    def merge() -> None:
+        run.merged_result = result(run, ExecutionState.COMPLETED, None)
+
+    run.with_batches(run.steps[-1], merge)
+
+
 def result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[Document, ...]:
     """Return the documents with which an attempt ends in this state."""
     ended = [root for root in run.roots if _is_at_end(root) and not run.has_ended]
@@ -308,6 +320,8 @@ def result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[Do
         return ()
     if run.variables is not None and run.variables.phase is Phase.SAVING:
         return tuple(run.returned)
+    if run.merged_result is not None:
+        return run.merged_result
     return tuple(document.summarized() for document in _merge_roots(run, ended, run.returned.items))
 
 
@@ -318,12 +332,15 @@ def _merge_roots(
         # Each step has kept its promised order; only detached documents would need reinserting.
         return ended[0].documents.items
     first = ended[0].documents if ended else ()
+    if not ended and not returned:
+        return ()
+    inputs = DocumentList(run.inputs)
     if keeps_order(run.steps):
-        ordered = merge_in_order(run.inputs, returned, list(first))
+        ordered = run.lists.merge_in_order(inputs, returned, list(first))
     else:
-        ordered = in_input_order(run.inputs, [*returned, *first])
+        ordered = run.lists.in_input_order(inputs, [*returned, *first])
     detached = (document for root in ended[1:] for document in root.documents)
-    return reinsert(run.inputs, ordered, detached)
+    return run.lists.reinsert(inputs, ordered, detached)
 
 
 def _is_at_end(root: Sequence) -> bool:

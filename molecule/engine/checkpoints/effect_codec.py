@@ -49,7 +49,9 @@ def encode(
             "next": block(block_of(encode_request(frame.pages.next_request))),
         }
     if frame.batching is not None:
-        tree["batching"] = frame.batching.removed
+        tree["batching"] = frame.removed
+    elif frame.removed:
+        tree["removed"] = frame.removed
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -90,9 +92,10 @@ def restore(
     frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
     if pages := tree.get("pages"):
         frame.pages = Pages(request(pages["next"]), pages["count"], documents(pages["items"]))
+    frame.removed = tree.get("batching", tree.get("removed", 0))
     if "batching" in tree:
         has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
-        frame.batching = Batching(span=int(has_intent), removed=tree["batching"])
+        frame.batching = Batching(span=int(has_intent))
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = request(tree["request"])

@@ -98,7 +98,9 @@ class FrameDecoder:
         block.outputs = self.documents(tree["handed"])
         block.failing = failures.from_dict(tree["failing"]) if "failing" in tree else None
         block.detached = {DocumentId(name) for name in tree.get("apart", ())}
-        block.lost = {DocumentId(name) for name in tree.get("lost", ())}
+        for chunk in self.documents(tree.get("lost_chunks", [])):
+            block.lost.update(chunk.value)
+        block.lost.update(tree.get("lost", ()))
         block.is_copy = tree.get("copy", False)
         if not isinstance(block, Paths):
             block.started_at_ms = tree.get("started", 0)
@@ -125,6 +127,7 @@ class FrameDecoder:
             block.done = self.documents(tree.get("done", []))
             block.caught = self.documents(tree.get("caught", []))
             block.uncaught = self.documents(tree.get("uncaught", []))
+            block.fails_siblings = tree.get("fails_siblings", False)
             block.attempt = tree.get("attempt", 0)
             block.retried = self.documents(tree.get("retried", []))
             block.unrepeatable = self.documents(tree.get("unrepeatable", []))

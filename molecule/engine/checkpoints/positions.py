@@ -69,9 +69,7 @@ class EncodedPosition:
 
 def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     """Encode the execution's current position; `stored` lists blobs the cluster already has."""
-    # Known limit: every checkpoint of a `foreach` lists all documents dropped by `on_error: drop`,
-    # and every checkpoint of a large file lists all its chunks. Tens of thousands of dropped
-    # documents dominate the checkpoint's size.
+    # Known limit: every checkpoint of a large file lists all its chunks.
     variables = VariableEncoder(run.variables) if run.variables is not None else None
     writer = _FrameEncoder(stored, variables)
     roots = [
@@ -319,6 +317,7 @@ class _FrameEncoder:
                 failed |= {"retried": inner.retried, "unrepeatable": inner.unrepeatable}
                 return self._block_of(inner) | {
                     **({"attempt": inner.attempt} if inner.attempt else {}),
+                    **({"fails_siblings": True} if inner.fails_siblings else {}),
                     **self._inputs(sequence, inner.inputs),
                     **{name: self.documents(part) for name, part in failed.items() if part},
                     "stage": inner.stage,
@@ -361,8 +360,10 @@ class _FrameEncoder:
             tree["failing"] = block.failing.to_dict()
         if block.detached:
             tree["apart"] = sorted(block.detached)
-        if block.lost:
-            tree["lost"] = sorted(block.lost)
+        if block.lost.chunks is not None and block.inputs.has_batches:
+            tree["lost"], tree["lost_chunks"] = block.lost.tail, self.documents(block.lost.chunks)
+        elif block.lost:
+            tree["lost"] = sorted(block.lost.ids)
         if block.is_copy:
             tree["copy"] = True
         if isinstance(block, Foreach) and block.is_spread:
@@ -387,7 +388,7 @@ class _FrameEncoder:
         }
 
     def _inputs(self, sequence: Sequence, inputs: DocumentList) -> dict[str, Any]:
-        if len(inputs) == len(sequence.documents):
+        if inputs.count == sequence.documents.count:
             return {}
         return {"inputs": self.documents(inputs)}
 

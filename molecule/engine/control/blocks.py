@@ -7,9 +7,14 @@ Invariant: the output is in input order, or in the order that a step inside prod
 depends on which child ended first, except in a `foreach` with `ordered: false`.
 """
 
+from functools import partial
+from itertools import chain, filterfalse
+
 from molecule.definition.process.model import OnError, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
+from molecule.engine.batches import windows
+from molecule.engine.batches.continuations import must_defer
 from molecule.engine.control import parallel_paths, repeat_loop
 from molecule.engine.flow import (
     block_results,
@@ -25,10 +30,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import (
     DocumentList,
-    in_input_order,
-    interleave,
     lineage,
-    merge_in_order,
 )
 from molecule.engine.state.frames import (
     BODY,
@@ -52,17 +54,15 @@ def start(
     run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
 ) -> None:
     """Start a block with `inputs`; the documents in `passing` bypass it unchanged."""
-    valid_inputs = block_results.check_inputs(run, sequence, node, inputs, passing)
-    if valid_inputs is None:
-        return
-    inputs = valid_inputs
+    if node.spec.per != "block:each":
+        run.lists.searchable(inputs)
     if not inputs:
         run.complete(sequence, passing)
     elif node.spec.per == "block:paths":
         parallel_paths.start(run, sequence, node, inputs, passing)
     elif node.spec.per == "block:each":
         size, at_once = node.component.size, node.component.at_once
-        is_spread = run.facts.spreads and node.component.spread and len(inputs) > size
+        is_spread = run.facts.spreads and node.component.spread and inputs.count > size
         frame = Foreach(
             sequence,
             node,
@@ -99,17 +99,27 @@ def start_paths(
 ) -> None:
     """Send documents down the paths of a step, in the order in which the paths are defined."""
     waiting = {name: by_path[name] for name in node.paths if name in by_path}
-    frame = Paths(sequence, node, sequence.documents, waiting, run.next_scope(), outputs=passing)
+    inputs = run.lists.searchable(sequence.documents)
+    frame = Paths(sequence, node, inputs, waiting, run.next_scope(), outputs=passing)
+    if node.on_error is not OnError.FAIL:
+        # `on_error` has ended the other inputs, and must not apply to them again if a path fails.
+        present = DocumentList(chain(passing, *waiting.values()))
+        is_present = run.lists.has_output(inputs, present)
+        absent = filterfalse(is_present, run.lists.ids(inputs))
+        frame.lost.update(filterfalse(run.lists.searchable(present).find, absent))
     sequence.inner = frame
     _start_next_path(run, frame)
 
 
 def on_child_ended(run: Run, block: Scope, child: Sequence) -> None:
     """Continue a block after one of its child sequences has ended."""
+    if not isinstance(block, Foreach) and must_defer(run, block):
+        run.with_batches(block.node, partial(on_child_ended, run, block, child))
+        return
     match block:
         case Paths():
             if child.name not in block.node.spec.closed_paths:
-                _add_path_output(block, child)
+                _add_path_output(run, block, child)
             _start_next_path(run, block)
         case Foreach():
             _item_ended(run, block, child)
@@ -146,9 +156,20 @@ def start_iterations(run: Run, block: Foreach) -> None:
     """Start `foreach` iterations up to the concurrency limit; complete the block if none remain."""
     while len(block.active) < block.at_once and block.next < block.items:
         number = block.next
+        is_unloaded = block.inputs.has_batches and number not in block.loaded
+        is_loose = windows.is_loose(run, block.sequence, block.outputs)
+        if (is_unloaded or is_loose) and not run.has_store:
+            run.with_batches(block.node, partial(start_iterations, run, block))
+            return
+        if is_loose:
+            block.outputs = windows.packed(run, block.outputs)
+        if is_unloaded:
+            windows.load_iterations(run, block)
         block.next += 1
         start = number * block.size
-        item = DocumentList(block.inputs.items[start : start + block.size])
+        item = DocumentList(
+            block.loaded.get(number) or block.inputs.between(start, start + block.size)
+        )
         if block.is_spread:
             child = child_executions.iteration_sequence(run, block, item, str(number))
         else:
@@ -161,10 +182,13 @@ def start_iterations(run: Run, block: Foreach) -> None:
 
 def on_failure(run: Run, block: Scope, failure: Failure) -> None:
     """Handle the failure of a whole step inside the block, once nothing in it is in flight."""
+    if must_defer(run, block):
+        run.with_batches(block.node, partial(on_failure, run, block, failure))
+        return
+    run.lists.searchable(block.inputs)
     if isinstance(block, Try) and error_catching.catches_per_document(block):
         compensation.move_to_enclosing(run, children(block))
-        returned = early_return.returned_documents(run, block.sequence)
-        error_catching.catch_all(run, block, failure, returned)
+        error_catching.catch_all(run, block, failure, early_return.returned_inputs(run, block))
         _retry_or_end_stage(run, block, Sequence((), DocumentList(), block, block.stage))
         return
     in_doubt_branches.rejoin_all(run, block)
@@ -192,13 +216,13 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
     _fail(run, block, failure)
 
 
-def _add_path_output(block: Paths, child: Sequence) -> None:
+def _add_path_output(run: Run, block: Paths, child: Sequence) -> None:
     if not keeps_order((block.node,)):
         block.outputs.extend(child.documents)
         return
-    inputs, outputs = block.inputs.items, child.documents.items
-    ordered = outputs if keeps_order(child.steps) else in_input_order(inputs, outputs)
-    block.outputs = DocumentList(interleave(inputs, block.outputs.items, ordered))
+    inputs, outputs = block.inputs, child.documents.items
+    ordered = outputs if keeps_order(child.steps) else run.lists.in_input_order(inputs, outputs)
+    block.outputs = DocumentList(run.lists.interleave(inputs, block.outputs.items, ordered))
 
 
 def _start_next_path(run: Run, block: Paths) -> None:
@@ -253,8 +277,8 @@ def _feedback_iteration_ended(run: Run, block: Repeat, child: Sequence) -> None:
     if isinstance(unfinished, Failure):
         _fail(run, block, unfinished)
     elif not unfinished:
-        inputs = block.sequence.documents.items
-        block.outputs = DocumentList(in_input_order(inputs, block.outputs.items))
+        inputs = block.sequence.documents
+        block.outputs = DocumentList(run.lists.in_input_order(inputs, block.outputs.items))
         _complete(run, block)
     elif failure := repeat_loop.wait_for_next(run, block, unfinished):
         _fail(run, block, failure)
@@ -263,8 +287,8 @@ def _feedback_iteration_ended(run: Run, block: Repeat, child: Sequence) -> None:
 def _retry_or_end_stage(run: Run, block: Try, child: Sequence) -> None:
     if block.stage == DELAY:
         _start_stage(run, block, BODY, block.retried, None)
-    elif failed := body_retries.failed_inputs(block):
-        _merge_output(block, child.documents)
+    elif failed := body_retries.failed_inputs(run, block):
+        _merge_output(run, block, child.documents)
         waits.resume(run, body_retries.schedule(run, block, failed))
     else:
         _stage_ended(run, block, child)
@@ -272,8 +296,8 @@ def _retry_or_end_stage(run: Run, block: Try, child: Sequence) -> None:
 
 def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
     if block.stage == PROCESS and RETURNS in block.node.paths:
-        inputs = block.sequence.documents.items
-        both = merge_in_order(inputs, child.documents.items, block.returned.items)
+        inputs = block.sequence.documents
+        both = run.lists.merge_in_order(inputs, child.documents.items, block.returned.items)
         block.returned = DocumentList()
         _start_stage(run, block, RETURNS, DocumentList(both), None)
         return
@@ -286,21 +310,21 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
         block.inner = None
         undone = compensation.take_caught_entries(block)
         compensation.move_to_enclosing(run, [block.sequence])
-    _merge_output(block, block.returned)
+    _merge_output(run, block, block.returned)
     if block.stage != FINALLY:
-        _merge_output(block, child.documents)
+        _merge_output(run, block, child.documents)
         if undone:
             compensation.start_with(run, block, undone)
             return
-        following = error_catching.next_catch(block, _failed_inputs(run, block, block.caught))
+        following = error_catching.next_catch(run, block, _failed_inputs(run, block, block.caught))
         if following is not None:
             catch, failed = following
-            run.count_caught(block.node, len(failed))
+            run.count_caught(block.node, failed.count)
             _start_stage(run, block, catch, failed, None)
             return
         if FINALLY in block.node.paths:
             # Detached documents run `finally` on their own branch.
-            here = DocumentList(item for item in block.inputs if item.id not in block.detached)
+            here = run.lists.without(block.inputs, block.detached)
             _start_stage(run, block, FINALLY, here, None)
             return
     if block.failure is not None:
@@ -308,10 +332,8 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
         return
     if block.lost:
         # Remove documents that the body had output but that then failed individually in `finally`.
-        outputs = block.outputs.items
-        block.outputs = DocumentList(
-            item for item in outputs if not block.lost.intersection(lineage(item.id))
-        )
+        lost = block.lost.ids
+        block.outputs = run.lists.select(block.outputs, lambda name: lost.isdisjoint(lineage(name)))
     if _apply_on_error_to_uncaught(run, block):
         _complete(run, block)
 
@@ -319,7 +341,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
 def _apply_on_error_to_uncaught(run: Run, block: Try) -> bool:
     """Apply `on_error` to uncaught per-document failures; return False if the step fails."""
     outputs = DocumentList()
-    for document in _failed_inputs(run, block, block.uncaught):
+    for document in run.lists.documents(_failed_inputs(run, block, block.uncaught)):
         entry = block.uncaught.find_ancestor(document.id)
         if entry is None:
             continue
@@ -331,15 +353,17 @@ def _apply_on_error_to_uncaught(run: Run, block: Try) -> bool:
             in_doubt_branches.record_block_in_timeline(run, block, 0, failure)
             return False
         outputs.extend(continuing)
-    _merge_output(block, outputs)
+    _merge_output(run, block, outputs)
     return True
 
 
-def _merge_output(block: Try, documents: DocumentList) -> None:
+def _merge_output(run: Run, block: Try, documents: DocumentList) -> None:
     """Merge the output of a `try` body or catch into the block's output, in input order."""
     if documents:
-        inputs = block.sequence.documents.items
-        block.outputs = DocumentList(merge_in_order(inputs, block.outputs.items, documents.items))
+        inputs = block.sequence.documents
+        block.outputs = DocumentList(
+            run.lists.merge_in_order(inputs, block.outputs.items, documents.items)
+        )
 
 
 def _start_stage(
@@ -352,30 +376,28 @@ def _start_stage(
 
 
 def _complete(run: Run, block: Scope) -> None:
+    if must_defer(run, block):
+        run.with_batches(block.node, partial(_complete, run, block))
+        return
     if isinstance(block, Try) and block_results.into_field(block.node):
-        block.outputs = block_results.with_result(block, _remaining_inputs(run, block))
+        block.outputs = block_results.with_result(run, block, _remaining_inputs(run, block))
     in_doubt_branches.record_block_in_timeline(run, block, count_documents(block.outputs))
     if run.facts.part_of and block.sequence.parent is None:
-        run.lost |= block.lost
+        run.lost |= block.lost.ids
     if _is_unordered(block):
         run.progress.results += 1  # the next owner may see a different completion order
     if isinstance(block, Paths) and not keeps_order((block.node,)):
         run.complete_in_order(block.sequence, block.outputs)
-    elif len(block.inputs) == len(block.sequence.documents) or _is_unordered(block):
+    elif block.inputs.count == block.sequence.count or _is_unordered(block):
         run.complete(block.sequence, block.outputs)  # keep the order that its steps produced
     else:
-        inputs = block.sequence.documents.items
-        produced = [
-            document
-            for document in block.outputs
-            if block.inputs.find_ancestor(document.id) is not None
-        ]
-        passed = [
-            document
-            for document in block.outputs
-            if block.inputs.find_ancestor(document.id) is None
-        ]
-        run.complete(block.sequence, DocumentList(merge_in_order(inputs, passed, produced)))
+        inputs = block.sequence.documents
+        source = run.lists.searchable(block.inputs).find_ancestor
+        produced = run.lists.select(block.outputs, source).items
+        passed = run.lists.select(block.outputs, lambda name: source(name) is None).items
+        run.complete(
+            block.sequence, DocumentList(run.lists.merge_in_order(inputs, passed, produced))
+        )
 
 
 def _is_unordered(block: Scope) -> bool:
@@ -389,17 +411,17 @@ def _fail(run: Run, block: Scope, failure: Failure) -> None:
     if block.node.on_error is OnError.FAIL and _all_inputs_returned(run, block):
         run.fail_step(block.sequence, failure)
         return
-    outputs = DocumentList()
-    for document in _remaining_inputs(run, block):
+    continued = run.lists.writer()
+    for document in run.lists.documents(_remaining_inputs(run, block)):
         continuing = step_outcomes.apply_on_error(
             run, block.sequence, block.node, document, failure
         )
-        if continuing is None:
+        if continuing is None or run.is_closing:
             return
-        outputs.extend(continuing)
+        continued.extend(continuing)
     # Documents that bypassed the block continue, whatever happened to the others.
-    inputs = {document.id for document in block.inputs}
-    outputs.extend(item for item in block.sequence.documents if item.id not in inputs)
+    passed = run.lists.select(block.sequence.documents, lambda name: not block.inputs.find(name))
+    outputs = DocumentList([*continued.finish(), *passed])
     run.complete_in_order(block.sequence, outputs)
 
 
@@ -411,7 +433,7 @@ def _all_inputs_returned(run: Run, block: Scope) -> bool:
     """
     returned = early_return.returned_documents(run, block.sequence)
     return bool(returned) and all(
-        returned.has_descendant_of(document.id) for document in block.inputs
+        map(early_return.returned_inputs(run, block), run.lists.ids(block.inputs))
     )
 
 
@@ -422,20 +444,18 @@ def _failed_inputs(run: Run, block: Try, entries: DocumentList) -> DocumentList:
     """
     if not entries:
         return entries
-    gone = block.detached | block.lost
-    returned = early_return.returned_documents(run, block.sequence)
-    return DocumentList(
-        early_return.derived(item, "failed") if returned.has_descendant_of(item.id) else item
-        for item in block.inputs
-        if item.id not in gone and entries.find(item.id) is not None
+    gone, is_returned = block.detached | block.lost.ids, early_return.returned_inputs(run, block)
+    failed = run.lists.select(block.inputs, lambda name: name not in gone and entries.find(name))
+    return run.lists.collect(
+        early_return.derived(item, "failed") if is_returned(item.id) else item
+        for item in run.lists.documents(failed)
     )
 
 
 def _remaining_inputs(run: Run, block: Scope) -> DocumentList:
     """Return the inputs that have not failed individually, been detached or been returned."""
-    gone, returned = (
-        block.detached | block.lost,
-        early_return.returned_documents(run, block.sequence),
-    )
-    left = (item for item in block.inputs if item.id not in gone)
-    return DocumentList(item for item in left if not returned.has_descendant_of(item.id))
+    left = run.lists.without(block.inputs, block.detached | block.lost.ids)
+    if not early_return.returned_documents(run, block.sequence):
+        return left
+    is_returned = early_return.returned_inputs(run, block)
+    return run.lists.select(left, lambda name: not is_returned(name))

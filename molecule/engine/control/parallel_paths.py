@@ -8,23 +8,22 @@ of its paths are done.
 """
 
 from collections.abc import Iterable
+from functools import partial
 
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
+from molecule.engine.batches.continuations import must_defer
 from molecule.engine.flow import block_results, compensation, in_doubt_branches
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import (
     DocumentList,
     Parents,
-    interleave,
     lineage,
-    reinsert,
 )
 from molecule.engine.state.frames import Block, Branches, Sequence, root_of
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
-from molecule.model.naming.ids import DocumentId
 
 
 def start(
@@ -42,12 +41,15 @@ def on_path_ended(run: Run, block: Branches, child: Sequence) -> None:
     del block.active[child.name]
     is_kept = child.name == block.node.component.take or block_results.into_field(block.node)
     outputs = child.documents if is_kept else ()
-    block.ended[child.name] = _merge_outputs(block, block.ended.get(child.name), outputs)
+    block.ended[child.name] = _merge_outputs(run, block, block.ended.get(child.name), outputs)
     advance(run, block)
 
 
 def advance(run: Run, block: Branches) -> None:
     """Start the next paths, or complete the block if enough paths have ended."""
+    if must_defer(run, block):
+        run.with_batches(block.node, partial(advance, run, block))
+        return
     if block.is_copy and not block.active and _merge_detached(run, block):
         return
     if len(block.ended) >= block.node.component.wanted and not block.is_copy:
@@ -59,9 +61,8 @@ def advance(run: Run, block: Branches) -> None:
         return
     while block.waiting and len(block.active) < block.node.component.at_once:
         name = block.waiting.pop(0)
-        missing = block.detached | block.lost
-        documents = (item for item in block.inputs if item.id not in missing)
-        child = Sequence(block.node.paths[name], DocumentList(documents), block, name)
+        documents = run.lists.without(block.inputs, block.detached | block.lost.ids)
+        child = Sequence(block.node.paths[name], documents, block, name)
         block.active[name] = child
         run.ready.append(child)
     if not block.active:
@@ -103,12 +104,12 @@ def _merge_detached(run: Run, block: Branches) -> bool:
     (document,) = block.inputs
     others = in_doubt_branches.copies_of(run, block, document.id)
     if others:
-        in_doubt_branches.return_outputs(block, others[0])
+        in_doubt_branches.return_outputs(run, block, others[0])
         ours: Block | None = block
         theirs: Block | None = others[0]
         while ours is not None and theirs is not None:
             if isinstance(ours, Branches) and isinstance(theirs, Branches):
-                _transfer(ours, theirs, ours.inputs[0])
+                _transfer(run, ours, theirs, ours.inputs[0])
             ours, theirs = ours.sequence.parent, theirs.sequence.parent
         run.drop([root_of(block.sequence)])
         return True
@@ -122,44 +123,45 @@ def _finish(run: Run, block: Branches) -> None:
     compensation.move_to_enclosing(run, block.active.values())
     if block.node.component.wanted < len(block.node.paths):
         run.progress.results += 1  # other paths may end first for the next owner
-    here: list[Document] = []
+    absent = block.detached | block.lost.ids
     receivers: list[Branches] = []
-    for document in block.inputs:
+    for document in in_doubt_branches.inputs_with_copies(run, block):
         others = in_doubt_branches.copies_of(run, block, document.id)
         copies = [other for other in others if isinstance(other, Branches)]
         if not copies:
-            if document.id not in block.detached | block.lost:
-                here.append(document)
             continue
+        absent.add(document.id)
         missing = {name for other in copies for name in (*other.active, *other.waiting)}
         ended_paths = [name for name in block.ended if name not in missing]
         is_lost = any(document.id in frame.lost for frame in (block, *copies))
         if len(ended_paths) >= block.node.component.wanted or is_lost:
-            here.extend([] if is_lost else [document])
+            if not is_lost:
+                absent.remove(document.id)
             in_doubt_branches.rejoin(run, block, document)
         else:
-            _transfer(block, copies[0], document)
+            _transfer(run, block, copies[0], document)
             receivers.append(copies[0])
             mark_missing(block.sequence, comes_back=lambda other: isinstance(other, Branches))
-    outputs = DocumentList(block.outputs)
+    here, outputs = run.lists.without(block.inputs, absent), DocumentList(block.outputs)
     take = block.node.component.take
     if take:
         for parent in block.parents[take].listed if take in block.parents else ():
             run.register_parent(block.sequence, parent)
         # If an input is still in progress on another branch, its output continues there with it.
-        ids = {document.id for document in here}
         taken = block.ended.get(take, DocumentList())
-        outputs.extend(item for item in taken if _descends(item, ids))
+        if absent:
+            taken = run.lists.select(taken, run.lists.searchable(here).find_ancestor)
+        outputs.extend(taken)
     elif block_results.into_field(block.node):
-        outputs.extend(block_results.with_path_results(block.node, here, block.ended))
+        outputs.extend(block_results.with_path_results(run, block.node, here, block.ended))
     else:
         outputs.extend(here)
     in_doubt_branches.record_block_in_timeline(
-        run, block, len(outputs), next(iter(block.failed.values()), None)
+        run, block, outputs.count, next(iter(block.failed.values()), None)
     )
     if take and keeps_order(block.node.paths[take]):
         passing, produced = block.outputs.items, outputs.items[len(block.outputs) :]
-        ordered = interleave(block.sequence.documents.items, passing, produced)
+        ordered = run.lists.interleave(block.sequence.documents, passing, produced)
         run.complete(block.sequence, DocumentList(ordered))
     else:
         run.complete_in_order(block.sequence, outputs)
@@ -168,29 +170,25 @@ def _finish(run: Run, block: Branches) -> None:
             advance(run, other)
 
 
-def _transfer(block: Branches, other: Branches, document: Document) -> None:
+def _transfer(run: Run, block: Branches, other: Branches, document: Document) -> None:
     """Move a document's results and unstarted paths to `other`, another copy of the block."""
     for name, outputs in block.ended.items():
-        own = (item for item in outputs if _descends(item, {document.id}))
-        other.ended[name] = _merge_outputs(other, other.ended.get(name), own)
+        own = run.lists.select(outputs, lambda output: document.id in lineage(output))
+        other.ended[name] = _merge_outputs(run, other, other.ended.get(name), own)
     for name, path_parents in block.parents.items():
         parents = other.parents.setdefault(name, Parents(of_path=True))
         for parent in list(path_parents.listed):
-            if _descends(parent, {document.id}):
+            if document.id in lineage(parent.id):
                 parents.add_if_absent(parent)
     other.waiting.extend(name for name in block.waiting if name not in other.waiting)
     other.detached.discard(document.id)
-    other.lost |= block.lost & {document.id}
-
-
-def _descends(document: Document, inputs: set[DocumentId]) -> bool:
-    return any(name in inputs for name in lineage(document.id))
+    other.lost.update(block.lost.ids & {document.id})
 
 
 def _merge_outputs(
-    block: Branches, before: DocumentList | None, more: Iterable[Document]
+    run: Run, block: Branches, before: DocumentList | None, more: Iterable[Document]
 ) -> DocumentList:
     """Merge a path's outputs, which arrive in several batches if some were in doubt."""
     if not before:
         return DocumentList(more)
-    return DocumentList(reinsert(block.inputs.items, before.items, more))
+    return DocumentList(run.lists.reinsert(block.inputs, before.items, more))

@@ -38,7 +38,8 @@ def is_done(run: Run, block: Repeat, child: Sequence) -> bool | Failure:
     until = block.node.component.until
     try:
         each = (
-            until.is_true(item, step_contexts.names(run, child, item)) for item in child.documents
+            until.is_true(item, step_contexts.names(run, child, item))
+            for item in run.lists.documents(child.documents)
         )
         return bool(child.documents) and all(each)
     except StepError as error:
@@ -47,28 +48,29 @@ def is_done(run: Run, block: Repeat, child: Sequence) -> bool | Failure:
 
 def output_finished(run: Run, block: Repeat, child: Sequence) -> DocumentList | Failure:
     """Output the documents that satisfy `until`, and return the input of the next iteration."""
-    until, unfinished = block.node.component.until, DocumentList()
+    until, finished, unfinished = block.node.component.until, run.lists.writer(), run.lists.writer()
     counts: Counter[str] = Counter()
     rounds = ":".join(map(str, step_contexts.iterations_at(run, child)))
-    for item in child.documents:
+    for item in run.lists.documents(child.documents):
         try:
             is_finished = until and until.is_true(item, step_contexts.names(run, child, item))
         except StepError as error:
             return failures.from_error(error).at(block.node.path)
         source = ancestor(block.inputs, item).id
         if is_finished:
-            block.outputs.append(item)
+            finished.add(item)
         elif item.id == source:
-            unfinished.append(item)
+            unfinished.add(item)
         else:
             # Otherwise ids, and with them effect keys, would grow in every iteration.
             id_ = DocumentId(f"{source}.{rounds}:{counts[source]}")
             counts[source] += 1
-            unfinished.append(replace(item, id=id_))
-    if len(unfinished) < len(child.documents):
+            unfinished.add(replace(item, id=id_))
+    if outputs := finished.finish():
+        block.outputs.extend(outputs)
         for parent in block.parents.listed:
             run.register_parent(block.sequence, parent)
-    return unfinished
+    return DocumentList(unfinished.finish())
 
 
 def wait_for_next(run: Run, block: Repeat, documents: DocumentList) -> Failure | None:

@@ -6,13 +6,14 @@ Invariant: nothing starts in a dropped sequence or a closing execution, except t
 and `undo`.
 """
 
-from typing import Final
+from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.batches import pure_steps, writes
+from molecule.engine.batches import pure_steps, unpacking, windows, writes
 from molecule.engine.control import blocks, streaming
 from molecule.engine.flow import (
+    block_results,
     body_retries,
     compensation,
     early_return,
@@ -25,11 +26,12 @@ from molecule.engine.flow import (
     whole_list_operations,
 )
 from molecule.engine.operations import effects, waits
-from molecule.engine.protocol.events import Outcome, StepRan
+from molecule.engine.protocol.events import BatchesRan, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunStep, StepNote
-from molecule.engine.state.document_lists import DocumentList, in_input_order, interleave
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
+    Batched,
     Branches,
     Compensation,
     Effects,
@@ -42,16 +44,26 @@ from molecule.engine.state.frames import (
     Try,
 )
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
-
-ANSWERED: Final = "the caller has already received a response, so this one is ignored"
+from molecule.model.document import Document, is_batch
+from molecule.model.effect import ErrorClass
 
 
 def advance(run: Run, sequence: Sequence) -> None:
     """Start the sequence's current step, or end the sequence if no step or document is left."""
     if sequence.inner is not None or not may_continue(run, sequence):
         return
-    error_catching.remove_failed(sequence)
+    is_loose = len(sequence.documents) > 1 and _is_loose(run, sequence)
+    # Only an execution that has had a long list has progress.
+    if is_loose or (
+        run.load is not None and (sequence.documents.has_batches or len(run.roots) > 1)
+    ):
+        if not run.has_store:
+            steps = sequence.steps[: sequence.index + 1] or run.steps
+            run.with_batches(steps[-1], partial(advance, run, sequence))
+            return
+        if sequence.documents and sequence.first == sequence.documents[0].id:
+            sequence.first = next(run.lists.ids(sequence.documents))
+    error_catching.remove_failed(run, sequence)
     if not sequence.documents:
         empty_lists.apply_when_empty(run, sequence)
     if sequence.index >= len(sequence.steps) or not sequence.documents:
@@ -66,11 +78,14 @@ def advance(run: Run, sequence: Sequence) -> None:
         run.observer.step_started(node, sequence.documents, run.variables)
     if run.process.definition.retries_bodies:
         body_retries.before_step(sequence, node)
-    # Only an execution that has had a long list has progress.
-    has_batches = run.load is not None and sequence.documents.has_batches
-    if has_batches and not (node.kind == "operation" and writes.is_supported(run, node)):
-        pure_steps.start(run, sequence, node)
-        return
+    if is_loose or (run.load is not None and sequence.documents.has_batches):
+        if unpacking.needs_documents(run, sequence, node):
+            if not unpacking.unpack(run, sequence, node):
+                return
+        elif is_loose:
+            sequence.documents = windows.packed(run, sequence.documents)
+        if sequence.documents.has_batches and pure_steps.start(run, sequence, node):
+            return
     if node.kind == "operation":
         if (
             node.spec.per == "list"
@@ -85,33 +100,80 @@ def advance(run: Run, sequence: Sequence) -> None:
     if streaming.should_stream(sequence):
         streaming.start(run, sequence)
         return
-    frame = Local(sequence, node)
+    _start_local(run, sequence, node)
+
+
+def _is_loose(run: Run, sequence: Sequence) -> bool:
+    allowed = run.limits.batch_size.short_list_max
+    is_ended = sequence.index >= len(sequence.steps)
+    return not is_ended and windows.is_loose(run, sequence, sequence.documents, allowed)
+
+
+def _start_local(run: Run, sequence: Sequence, node: StepNode) -> None:
+    """Start a step on documents in memory. Any batches between them bypass the step."""
+    frame, is_block = Local(sequence, node), node.spec.per.startswith("block")
     for place, document in enumerate(sequence.documents):
-        wanted = step_contexts.should_run(run, sequence, node, document)
+        wanted = not is_batch(document) and step_contexts.should_run(run, sequence, node, document)
+        if is_block and wanted is True:
+            wanted = block_results.check_input(node, document) or True
         if isinstance(wanted, Failure):
             frame.refused[place] = wanted
         elif wanted:
             frame.chosen.append(place)
     sequence.inner = frame
-    if frame.refused and (node.spec.per.startswith("block") or not frame.chosen):
+    if frame.refused and (is_block or not frame.chosen):
         _record_in_timeline(run, frame, None)
-    if node.spec.per.startswith("block") or not frame.chosen:
+    if is_block or not frame.chosen:
         _apply_outcomes(run, frame, ())
     else:
         _run_step(run, frame)
+
+
+def resume_batched(run: Run, frame: Batched) -> None:
+    """Continue a restored step after its last finished batch, or start it again if it has none."""
+    if frame.next or frame.failure is not None:
+        pure_steps.proceed(run, frame)
+    else:
+        frame.sequence.inner = None
+        run.ready.append(frame.sequence)
+
+
+def on_batches_ran(run: Run, frame: Batched, event: BatchesRan) -> None:
+    """Handle the outcome of a pure step for one batch, or for a whole list with batches."""
+    sequence, node = frame.sequence, frame.node
+    if not may_continue(run, sequence):
+        return
+    if not run.has_store:
+        run.with_batches(node, partial(on_batches_ran, run, frame, event))
+    elif isinstance(event.outputs, Failure) or not event.outputs.pauses:
+        pure_steps.on_ran(run, frame, event)
+    elif frame.failed is not None:
+        message = f"{node.type} waits in a long list, so its spec must set `waits`"
+        run.fail_step(
+            sequence, Failure(ErrorClass.PERMANENT, "broken_component", message, node.path)
+        )
+    elif unpacking.unpack(run, sequence, node):
+        _start_local(run, sequence, node)
 
 
 def on_step_ran(run: Run, frame: Local, event: StepRan) -> None:
     """Handle the outcomes of a pure step."""
     if not may_continue(run, frame.sequence):
         return
+    if run.load is not None and frame.sequence.documents.has_batches and not run.has_store:
+        run.with_batches(frame.node, partial(on_step_ran, run, frame, event))
+        return
     variable_access.apply_changes(run, event.call)
+    if event.rejected and not isinstance(event.outcomes[0], Failure):
+        places = {item.id: place for place, item in enumerate(frame.sequence.documents)}
+        frame.refused |= {places[row.document.id]: row.failure for row in reversed(event.rejected)}
+        frame.refused = dict(sorted(frame.refused.items()))
+        frame.chosen = [place for place in frame.chosen if place not in frame.refused]
     if any(isinstance(outcome, Pause) for outcome in event.outcomes):
         # The timeline entry is written when the documents continue.
         waits.start(run, frame, _outcomes_by_index(frame, event.outcomes))
         return
-    accepted = [run.answer(answer) for answer in event.answers]
-    ignored = (ANSWERED,) if False in accepted else ()
+    ignored = step_outcomes.respond(run, event.answers) if event.answers else ()
     _record_in_timeline(run, frame, event, "\n".join((*event.notes, *ignored)))
     if any(isinstance(outcome, EndExecution) for outcome in event.outcomes):
         early_return.stop(run, frame.sequence)
@@ -156,8 +218,11 @@ def _run_step(run: Run, frame: Local) -> None:
     if node.spec.per == "list":
         place = step_contexts.NameResolver(run, sequence)
         each = tuple(place.names(document) for document in documents)
+        rejects = error_catching.rejects_rows(sequence, node)
         contexts_of: tuple[StepContext, ...] = (
-            StepContext(node.path, each[0], run.process.tables, each=each),
+            StepContext(
+                node.path, each[0], run.process.tables, each=each, rejected=[] if rejects else None
+            ),
         )
     else:
         contexts_of = step_contexts.for_documents(run, sequence, node, documents)
@@ -197,7 +262,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
     if node.spec.per == "list" and results and isinstance(results[0], tuple):
         produced = [emit.document for emit in results[0]]
         run.complete(
-            sequence, DocumentList(interleave(sequence.documents.items, onward.items, produced))
+            sequence, DocumentList(run.lists.interleave(sequence.documents, onward.items, produced))
         )
     elif node.spec.per.startswith("block"):
         inputs = DocumentList(sequence.documents[place] for place in frame.chosen)
@@ -205,7 +270,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
     elif by_path:
         blocks.start_paths(run, sequence, node, by_path, onward)
     else:
-        run.complete(sequence, DocumentList(in_input_order(sequence.documents.items, onward.items)))
+        run.complete(sequence, onward)
 
 
 def _outcomes_by_index(frame: Local, results: tuple[Outcome, ...]) -> dict[int, Outcome]:
@@ -226,18 +291,13 @@ def _route_emitted(
     by_path: dict[str, DocumentList],
 ) -> Failure | None:
     """Route the documents emitted for one input to their paths, or else to the next step."""
-    here: list[Document] = []
-    for emit in emitted:
-        if emit.path is not None and emit.path in node.paths:
-            by_path.setdefault(emit.path, DocumentList()).append(emit.document)
-        else:
-            here.append(emit.document)
-    if len(here) != len(emitted) and not here:
-        return None
-    result = step_outcomes.with_documents(node, document, here)
-    if isinstance(result, Failure):
-        return result
-    onward.extend(result)
+    routed = step_outcomes.routed(node, document, emitted)
+    if isinstance(routed, Failure):
+        return routed
+    for emit in routed:
+        if emit.path is not None and emit.path not in by_path:
+            by_path[emit.path] = DocumentList()
+        (onward if emit.path is None else by_path[emit.path]).append(emit.document)
     return None
 
 

@@ -143,7 +143,7 @@ def _enter_block(run: Run, sequence: Sequence, name: str) -> Scope:
     node, inputs = sequence.steps[sequence.index], sequence.documents
     match node.spec.per:
         case "block:each":
-            foreach = Foreach(sequence, node, inputs, len(inputs), 1, run.next_scope(), next=1)
+            foreach = Foreach(sequence, node, inputs, inputs.count, 1, run.next_scope(), next=1)
             foreach.started_at_ms = run.now_ms
             return foreach
         case "block":

@@ -6,8 +6,11 @@ Invariant: each document has the id it would have if the file were split at once
 to the current batch by its cursor, so neither memory nor checkpoints grow with the file.
 """
 
+from functools import partial
+
 from molecule.component.streaming_split import START, can_stream_split
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.batches import windows
 from molecule.engine.flow import body_retries, error_catching, step_contexts, step_outcomes
 from molecule.engine.operations import child_executions
 from molecule.engine.protocol.events import PartsRead
@@ -28,7 +31,7 @@ def should_stream(sequence: Sequence) -> bool:
     node = sequence.steps[sequence.index]
     if not node.spec.streams or node.output.mode is not OutputMode.REPLACE:
         return False
-    is_stored = any(isinstance(document.value, Stored) for document in sequence.documents)
+    is_stored = any(type(document.value) is Stored for document in sequence.documents)
     return is_stored and can_stream_split(sequence.steps, sequence.index)
 
 
@@ -42,6 +45,11 @@ def start(run: Run, sequence: Sequence) -> None:
 
 def read_next(run: Run, block: Streamed) -> None:
     """Read the next batch, or complete with the output of the `foreach` if nothing is left."""
+    if windows.is_loose(run, block.sequence, block.outputs):
+        if not run.has_store:
+            run.with_batches(block.node, partial(read_next, run, block))
+            return
+        block.outputs = windows.packed(run, block.outputs)
     while block.next < len(block.inputs) and _has_failed_input(block):
         block.is_last = True
         _finish_batch(block)

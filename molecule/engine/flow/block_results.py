@@ -4,21 +4,19 @@ Invariant: each input continues exactly once, unchanged except for that field. A
 an object is rejected before anything in the block starts.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from molecule.definition.process.model import StepNode
-from molecule.engine.flow import step_outcomes
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, lineage
-from molecule.engine.state.frames import Sequence, Try
+from molecule.engine.state.document_lists import DocumentList, ancestor
+from molecule.engine.state.frames import Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, nested_type
 from molecule.model.effect import ErrorClass
 from molecule.model.field_types import (
     nest,
 )
-from molecule.model.naming.ids import DocumentId
 
 
 def into_field(node: StepNode) -> str:
@@ -26,83 +24,58 @@ def into_field(node: StepNode) -> str:
     return getattr(node.component, "into", None) or ""
 
 
-def check_inputs(
-    run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
-) -> DocumentList | None:
-    """Return the inputs that can hold the `into` field, or None if the whole step failed.
-
-    `on_error` is applied to the other inputs, and any that continue are added to `passing`.
-    """
-    name = into_field(node)
-    if not name or all(document.fields is not None for document in inputs):
-        return inputs
-    fitting = DocumentList()
-    for document in inputs:
-        if document.fields is not None:
-            fitting.append(document)
-            continue
-        message = f"into {name} requires an object, but the document is not one"
-        failure = Failure(ErrorClass.DATA, ErrorClass.DATA.value, message, node.path)
-        continuing = step_outcomes.apply_on_error(run, sequence, node, document, failure)
-        if continuing is None:
-            return None
-        passing.extend(continuing)
-    return fitting
+def check_input(node: StepNode, document: Document) -> Failure | None:
+    """Return a failure if the document cannot hold the block's `into` field."""
+    if document.fields is not None or not (name := into_field(node)):
+        return None
+    message = f"into {name} requires an object, but the document is not one"
+    return Failure(ErrorClass.DATA, ErrorClass.DATA.value, message, node.path)
 
 
-def with_result(block: Try, remaining: Iterable[Document]) -> DocumentList:
+def with_result(run: Run, block: Try, remaining: DocumentList) -> DocumentList:
     """Return the documents that bypassed the block, and each remaining input with its result.
 
     The result is a single value, a list of several values, or null if there are none.
     """
-    inputs = {document.id for document in block.inputs}
-    passing = [item for item in block.outputs if inputs.isdisjoint(lineage(item.id))]
-    listed = list(remaining)
-    grouped = _by_input(listed, block.outputs)
+    lists = run.lists
+    passing = lists.select(block.outputs, lambda name: block.inputs.find_ancestor(name) is None)
+    pairs = zip(lists.documents(remaining), _by_input(run, remaining, block.outputs), strict=True)
     filled = (
-        _with_field(
-            block.node, item, _result_value(grouped[item.id]), nested_type(grouped[item.id])
-        )
-        for item in listed
+        _with_field(block.node, item, _result_value(own), nested_type(own)) for item, own in pairs
     )
-    return DocumentList([*passing, *filled])
+    return DocumentList([*passing, *lists.collect(filled)])
 
 
 def with_path_results(
-    node: StepNode, inputs: Iterable[Document], outputs: Mapping[str, Iterable[Document]]
-) -> list[Document]:
+    run: Run, node: StepNode, inputs: DocumentList, outputs: Mapping[str, DocumentList]
+) -> DocumentList:
     """Return each input with an object that maps path names to their results.
 
     The paths are in definition order, because their completion order may differ for the next owner.
     """
-    listed = list(inputs)
-    paths = {name: _by_input(listed, outputs[name]) for name in node.paths if name in outputs}
-    return [
-        _with_field(
-            node,
-            item,
-            {name: _result_value(grouped[item.id]) for name, grouped in paths.items()},
-            nest(
-                {
-                    name: one
-                    for name, grouped in paths.items()
-                    if (one := nested_type(grouped[item.id]))
-                }
-            ),
-        )
-        for item in listed
-    ]
+    paths = {name: _by_input(run, inputs, outputs[name]) for name in node.paths if name in outputs}
+
+    def filled(item: Document) -> Document:
+        groups = {name: next(grouped) for name, grouped in paths.items()}
+        types = {name: declared for name, own in groups.items() if (declared := nested_type(own))}
+        results = {name: _result_value(own) for name, own in groups.items()}
+        return _with_field(node, item, results, nest(types))
+
+    return run.lists.collect(map(filled, run.lists.documents(inputs)))
 
 
-def _by_input(
-    inputs: list[Document], outputs: Iterable[Document]
-) -> dict[DocumentId, list[Document]]:
-    grouped: dict[DocumentId, list[Document]] = {document.id: [] for document in inputs}
-    for document in outputs:
-        input_id = next((name for name in lineage(document.id) if name in grouped), None)
-        if input_id is not None:
-            grouped[input_id].append(document)
-    return grouped
+def _by_input(run: Run, inputs: DocumentList, outputs: DocumentList) -> Iterator[list[Document]]:
+    """Yield the outputs that descend from each input."""
+    lists = run.lists
+    descendants = lists.select(outputs, lists.searchable(inputs).find_ancestor)
+    ordered = lists.documents(lists.in_input_order(inputs, descendants.items))
+    following = next(ordered, None)
+    for name in lists.ids(inputs):
+        own = []
+        while following is not None and ancestor(inputs, following).id == name:
+            own.append(following)
+            following = next(ordered, None)
+        yield own
 
 
 def _result_value(outputs: list[Document]) -> Any:

@@ -4,7 +4,8 @@ Invariant: an input that has reached a step that must not repeat is never retrie
 marked before that step starts, so the checkpoint that holds the step's intent also holds the mark.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from typing import Final
 
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import error_catching
@@ -13,8 +14,12 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import BODY, DELAY, Block, Paused, Sequence, Try
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
+from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect
+from molecule.model.naming.ids import DocumentId
+
+_ALL: Final = "all:"
+"""Starts the id of a mark for all inputs but those that the mark's value lists."""
 
 
 def rule_out(sequence: Sequence, documents: list[Document], inside: Block | None = None) -> None:
@@ -45,22 +50,24 @@ def may_retry_all(block: Try) -> bool:
     return _has_retries_left(block) and not block.unrepeatable
 
 
-def failed_inputs(block: Try) -> DocumentList:
+def failed_inputs(run: Run, block: Try) -> DocumentList:
     """Return the inputs that failed individually and run the body again."""
     if not block.caught or not _has_retries_left(block):
         return DocumentList()
-    return DocumentList(
-        item
-        for item in block.inputs
-        if block.caught.find(item.id) is not None
-        and block.uncaught.find(item.id) is None
-        and block.unrepeatable.find(item.id) is None
-        and item.id not in block.lost
-    )
+    names = {entry.id for entry in block.caught} - {entry.id for entry in block.uncaught}
+    names -= block.lost.ids
+    for mark in block.unrepeatable:
+        if mark.id.startswith(_ALL):
+            names.intersection_update(mark.value)
+        else:
+            sources = map(block.inputs.find_ancestor, run.lists.ids([mark]))
+            names.difference_update(source.id for source in sources if source)
+    return run.lists.select(block.inputs, names.__contains__)
 
 
 def schedule(run: Run, block: Try, documents: DocumentList) -> Paused:
     """Forget the failures of these inputs, and return the delay before their retry."""
+    run.lists.searchable(documents)
     block.caught = DocumentList(item for item in block.caught if documents.find(item.id) is None)
     # One document waits on behalf of all.
     delay = Sequence((block.node,), DocumentList(documents.items[:1]), block, DELAY)
@@ -83,9 +90,9 @@ def _retrying_blocks(sequence: Sequence, inside: Block | None = None) -> Iterato
 
 
 def _mark(block: Try, documents: list[Document]) -> None:
-    for source in _sources(block, documents):
-        if block.unrepeatable.find(source.id) is None:
-            block.unrepeatable.append(Document(source.id, None))
+    for source in _marks(block, documents):
+        if block.unrepeatable.find_item(source.id) is None:
+            block.unrepeatable.append(source)
 
 
 def _combines(block: Try) -> bool:
@@ -96,14 +103,25 @@ def _has_retries_left(block: Try) -> bool:
     return block.stage == BODY and 0 < block.attempt <= block.node.component.retries
 
 
-def _sources(block: Try, documents: list[Document]) -> Iterable[Document]:
-    """Return the inputs whose data may be in these documents."""
-    sources = [
-        source
-        for item in documents
-        if f".{EMPTY}:" not in item.id and (source := block.inputs.find_ancestor(item.id))
-    ]
-    is_mixed = _combines(block) or len(sources) < len(documents)
-    if is_mixed and len(block.unrepeatable) < len(block.inputs):
-        sources += (item for item in block.inputs if block.caught.find(item.id) is None)
-    return sources
+def _marks(block: Try, documents: list[Document]) -> Iterator[Document]:
+    """Yield marks for the inputs whose data may be in these documents.
+
+    A batch that descends from several inputs is its own mark.
+    """
+    is_mixed = _combines(block)
+    for item in documents:
+        source = None if f".{EMPTY}:" in item.id else block.inputs.find_ancestor(item.id)
+        if source is not None:
+            yield Document(source.id, None)
+        elif is_batch(item) and f".{EMPTY}:" not in item.id:
+            yield item
+        else:
+            is_mixed = True
+    if not is_mixed:
+        return
+    if block.inputs.has_batches:
+        name = DocumentId(f"{_ALL}{block.attempt}")
+        if block.unrepeatable.find_item(name) is None:
+            yield Document(name, [entry.id for entry in block.caught])
+    elif block.unrepeatable.has_batches or len(block.unrepeatable) < len(block.inputs):
+        yield from (Document(one.id, None) for one in block.inputs if not block.caught.find(one.id))

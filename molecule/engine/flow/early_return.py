@@ -4,7 +4,7 @@ Invariant: a returned document is no longer in any list that is still being proc
 copy has an id of its own, so it shares no effect key with its original.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Final, TypeGuard
 
@@ -13,7 +13,7 @@ from molecule.engine.flow import body_retries, step_contexts
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import COPY, DocumentList, is_copy
-from molecule.engine.state.frames import Block, Sequence, Try, children
+from molecule.engine.state.frames import Block, Scope, Sequence, Try, children
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -34,11 +34,15 @@ def on_return_step(run: Run, sequence: Sequence, documents: list[Document]) -> l
     node = sequence.steps[sequence.index]
     if getattr(node.component, "copies", False):
         suffix = f"{COPY}{node.path.replace('/', ':')}{step_contexts.key_suffix(run, sequence)}"
-        _add(run, sequence, [derived(item, suffix) for item in documents])
+        copies = (derived(item, suffix) for item in run.lists.documents(documents))
+        _add(run, sequence, run.lists.collect(copies).items)
         return documents
     # A copy from a subprocess is an ordinary document in its caller.
-    leaving = (derived(item, "0") if is_copy(item.id) else item for item in documents)
-    return_documents(run, sequence, leaving)
+    if any(map(is_copy, run.lists.ids(documents))):
+        each = run.lists.documents(documents)
+        leaving = (derived(item, "0") if is_copy(item.id) else item for item in each)
+        documents = run.lists.collect(leaving).items
+    return_documents(run, sequence, documents)
     return []
 
 
@@ -51,6 +55,11 @@ def returned_documents(run: Run, sequence: Sequence) -> DocumentList:
     """Return the documents returned so far by the enclosing called process or the execution."""
     call = _enclosing_call(sequence)
     return run.returned if call is None else call.returned
+
+
+def returned_inputs(run: Run, block: Scope) -> Callable[[DocumentId], bool]:
+    """Return a test of whether an input of the block, or a piece of it, has been returned."""
+    return run.lists.has_output(block.inputs, returned_documents(run, block.sequence))
 
 
 def stop(run: Run, sequence: Sequence) -> None:

@@ -7,7 +7,7 @@ Invariant: each input document is either output once or ends as its failure dict
 combined from several inputs fails, all of them fail, because the error cannot be attributed to one.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
 from operator import is_
@@ -32,6 +32,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId
 
 
 def stops_failure(block: Scope, failure: Failure) -> bool:
@@ -80,8 +81,10 @@ def catch_document(run: Run, sequence: Sequence, document: Document, failure: Fa
         return False
     _record_failure(run, block, own, failure)
     mark_missing(sequence, comes_back=partial(is_, block))
+    block.fails_siblings |= own.id != document.id
     between = sequence.parent
     while isinstance(between, Scope) and between is not block:
+        block.fails_siblings |= isinstance(between, Branches) and len(between.active) > 1
         start = between.inputs.find_ancestor(document.id)
         if start is not None:
             between.lost.add(start.id)  # so that none of its other paths outputs the document
@@ -89,42 +92,55 @@ def catch_document(run: Run, sequence: Sequence, document: Document, failure: Fa
     return True
 
 
-def catch_all(run: Run, block: Try, failure: Failure, returned: DocumentList) -> None:
+def catch_all(
+    run: Run, block: Try, failure: Failure, is_returned: Callable[[DocumentId], bool]
+) -> None:
     """Record a failure for every input that the current body or catch of a `try` handles.
 
     Returned inputs are spared. If there are no others, the failure belongs to a piece that was not
     returned, so they fail after all.
     """
-    if block.stage == BODY:
-        handled = [i for i in block.retried or block.inputs if block.caught.find(i.id) is None]
-    else:
-        handled = [
-            item
-            for item in block.inputs
-            if (entry := block.caught.find(item.id)) and _catch_of(block, entry) == block.stage
-        ]
-    present = [
-        item
-        for item in handled
-        if item.id not in block.lost and not returned.has_descendant_of(item.id)
-    ]
-    for document in handled:
-        if not present or not returned.has_descendant_of(document.id):
-            _record_failure(run, block, document, failure)
+
+    def is_handled(name: DocumentId) -> bool:
+        entry = block.caught.find(name)
+        if block.stage == BODY:
+            return entry is None
+        return entry is not None and _catch_of(block, entry) == block.stage
+
+    inputs = block.retried if block.stage == BODY and block.retried else block.inputs
+    handled = list(filter(is_handled, run.lists.ids(inputs)))
+    has_others = any(name not in block.lost and not is_returned(name) for name in handled)
+    for name in handled:
+        if not run.is_closing and not (has_others and is_returned(name)):
+            _record_failure(run, block, Document(name, None), failure)
 
 
-def remove_failed(sequence: Sequence) -> None:
+def remove_failed(run: Run, sequence: Sequence) -> None:
     """Remove documents whose input has meanwhile failed elsewhere in an enclosing `try`."""
     for block in _enclosing_blocks(sequence):
         gone = _failed_inputs(block)
         if gone is None:
             continue
-        kept = [
-            document for document in sequence.documents if gone.find_ancestor(document.id) is None
-        ]
-        if len(kept) < len(sequence.documents):
-            sequence.documents = DocumentList(kept)
+        kept = run.lists.select(sequence.documents, partial(_has_no_ancestor_in, gone))
+        if kept.count < sequence.documents.count:
+            sequence.documents = kept
             mark_missing(sequence, comes_back=partial(is_, block))
+
+
+def _has_no_ancestor_in(listed: DocumentList, name: DocumentId) -> bool:
+    return listed.find_ancestor(name) is None
+
+
+def has_failed_siblings(sequence: Sequence) -> bool:
+    """Return True if a batch of the current step may hold rows of an input that has failed."""
+    return any(isinstance(one, Try) and one.fails_siblings for one in _enclosing_blocks(sequence))
+
+
+def rejects_rows(sequence: Sequence, node: StepNode) -> bool:
+    """Return True if a bad input of a list step need not fail the step's other inputs."""
+    if node.on_error is not OnError.FAIL or node.spec.by_row:
+        return True
+    return node.spec.keeps and any(map(catches_per_document, _enclosing_blocks(sequence)))
 
 
 def has_failed_input(sequence: Sequence, document: Document) -> bool:
@@ -135,7 +151,7 @@ def has_failed_input(sequence: Sequence, document: Document) -> bool:
     )
 
 
-def next_catch(block: Try, remaining: DocumentList) -> tuple[str, DocumentList] | None:
+def next_catch(run: Run, block: Try, remaining: DocumentList) -> tuple[str, DocumentList] | None:
     """Return the name and documents of the next catch to run, or None if there is none.
 
     A catch runs for those documents in `remaining` whose failure it matches.
@@ -144,18 +160,24 @@ def next_catch(block: Try, remaining: DocumentList) -> tuple[str, DocumentList] 
         return None
     names = [name for name in block.node.paths if name.startswith(CATCH)]
     later_names = names[names.index(block.stage) + 1 :] if block.stage in names else names
-    by_name: dict[str | None, DocumentList] = {}
-    for document in remaining:
-        entry = block.caught.find_ancestor(document.id)
-        if entry is not None:
-            by_name.setdefault(_catch_of(block, entry), DocumentList()).append(document)
-    return next(((name, by_name[name]) for name in later_names if name in by_name), None)
+
+    def matches(catch: str, name: DocumentId) -> bool:
+        entry = block.caught.find_ancestor(name)
+        return entry is not None and _catch_of(block, entry) == catch
+
+    for catch in later_names:
+        if documents := run.lists.select(remaining, partial(matches, catch)):
+            return catch, documents
+    return None
 
 
 def _record_failure(run: Run, block: Try, document: Document, failure: Failure) -> None:
     """Record that an input of a `try` failed, and stop any detached branches of that input."""
     in_doubt_branches.rejoin(run, block, document)
     entry = Document(document.id, failure.to_dict())
+    reason = f"where `each` keeps their errors; the last one was: {failure.message}"
+    if exceeded := run.memory_failure(block.node, len(block.caught), reason):
+        run.close(exceeded)
     if block.stage == BODY and block.caught.find(document.id) is None:
         block.caught.append(entry)
         if _catch_of(block, entry) is not None:
@@ -225,7 +247,7 @@ def _can_fail_individually(block: Try, document: Document, failure: Failure) -> 
     continue.
     """
     if stops_failure(block, failure) and block.stage == BODY:
-        others = len(block.inputs) - len(block.lost) - len(block.caught)
+        others = block.inputs.count - len(block.lost) - len(block.caught)
         if others <= 1:
             return False  # nothing more needs to start inside the body
     if catch_for(block, failure) is not None or block.node.on_error is not OnError.FAIL:

@@ -7,6 +7,7 @@ a step still needs is not detached.
 """
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import chain
 
 from molecule.definition.process.model import StepNode
@@ -14,7 +15,7 @@ from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
-from molecule.engine.state.document_lists import DocumentList, ancestor, lineage, reinsert
+from molecule.engine.state.document_lists import DocumentList, ancestor, lineage
 from molecule.engine.state.frames import (
     BODY,
     NO_DOCUMENT,
@@ -36,7 +37,7 @@ from molecule.model.errors import BrokenInvariant
 from molecule.model.naming.ids import DocumentId
 
 
-def detach(sequence: Sequence, document: Document) -> Sequence:
+def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
     """Return a copy of `sequence` and its enclosing frames that holds only `document`.
 
     The document continues there without the others: through the rest of these steps, then through
@@ -48,8 +49,8 @@ def detach(sequence: Sequence, document: Document) -> Sequence:
         return copy
     if not isinstance(block, Scope):
         raise BrokenInvariant("a document inside verify or undo cannot be detached")
-    start = ancestor(block.inputs, document)
-    above = detach(block.sequence, start)
+    start = run.lists.ancestor(block.inputs, document)
+    above = detach(run, block.sequence, start)
     if not copy.first:
         # Other documents of this list continue elsewhere.
         mark_missing(above, is_wanted=not copy.is_incomplete)
@@ -67,11 +68,12 @@ def detach(sequence: Sequence, document: Document) -> Sequence:
             inner.caught = _entry_for(block.caught, start)
             inner.uncaught = _entry_for(block.uncaught, start)
             # In `finally`, the body's output for this document moves to the detached branch too.
-            own = [item for item in block.outputs if start.id in lineage(item.id)]
-            if own:
-                inner.outputs = DocumentList(own)
-                moved = {item.id for item in own}
-                block.outputs = DocumentList(i for i in block.outputs if i.id not in moved)
+            outputs = block.outputs
+            inner.outputs = run.lists.select(outputs, lambda name: start.id in lineage(name))
+            if inner.outputs:
+                block.outputs = run.lists.select(
+                    outputs, lambda name: start.id not in lineage(name)
+                )
         case Repeat():
             inner = Repeat(above, block.node, alone, block.scope, block.round, inner=copy)
             inner.parents, inner.started_at_ms = block.parents, block.started_at_ms
@@ -100,7 +102,7 @@ def _entry_for(failed: DocumentList, document: Document) -> DocumentList:
 
 def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
     first = NO_DOCUMENT
-    if sequence.first and len(sequence.documents) == 1:
+    if sequence.first and sequence.count == 1:
         first = sequence.first if sequence.first in lineage(document.id) else document.id
     return Sequence(
         sequence.steps,
@@ -110,7 +112,7 @@ def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
         error=sequence.error,
         dropped=sequence.dropped,
         first=first,
-        is_incomplete=sequence.is_incomplete or len(sequence.documents) > 1,
+        is_incomplete=sequence.is_incomplete or sequence.count > 1,
     )
 
 
@@ -129,8 +131,8 @@ def record_block_in_timeline(
     if isinstance(block, Try) and block.attempt > 1:
         detail = f"retries: {block.attempt - 1}\n{detail}".strip()
     started_at_ms = block.started_at_ms or run.now_ms
-    inputs = sum(item.id not in block.detached for item in block.inputs)
-    passing = len(block.sequence.documents) - len(block.inputs)
+    inputs = max(0, block.inputs.count - len(block.detached))
+    passing = block.sequence.count - block.inputs.count
     note = StepNote(
         block.node.path,
         block.node.type,
@@ -175,8 +177,16 @@ def rejoin_all(run: Run, block: Scope) -> None:
     These documents failed with the rest. The outcome of their effects must still be determined, but
     they continue from this block, not on their detached branches.
     """
-    for document in block.inputs:
+    for document in inputs_with_copies(run, block):
         rejoin(run, block, document)
+
+
+def inputs_with_copies(run: Run, block: Scope) -> list[Document]:
+    """Return the inputs that detached copies of the block are processing, in input order."""
+    frames = sibling_frames(run, block)
+    names = {item.id for frame in frames if frame.is_copy for item in frame.inputs}
+    selected = run.lists.select(block.inputs, names.__contains__) if names else ()
+    return list(run.lists.documents(selected))
 
 
 def rejoin(run: Run, block: Scope, document: Document) -> None:
@@ -185,7 +195,7 @@ def rejoin(run: Run, block: Scope, document: Document) -> None:
     if not copies:
         return
     for copy in copies:
-        return_outputs(copy, block)
+        return_outputs(run, copy, block)
     run.drop([root_of(copy.sequence) for copy in copies])
     above: Block | None = block
     while isinstance(above, Scope):
@@ -195,7 +205,7 @@ def rejoin(run: Run, block: Scope, document: Document) -> None:
         above = above.sequence.parent
 
 
-def return_outputs(ours: Block | None, theirs: Block | None) -> None:
+def return_outputs(run: Run, ours: Block | None, theirs: Block | None) -> None:
     """Move pending `try` outputs from a detached branch to another copy of the same blocks.
 
     A document that is detached inside `finally` takes its output from the `try` body with it. That
@@ -203,10 +213,16 @@ def return_outputs(ours: Block | None, theirs: Block | None) -> None:
     """
     while isinstance(ours, Scope) and isinstance(theirs, Scope):
         if isinstance(ours, Try) and isinstance(theirs, Try) and ours.outputs:
-            inputs = theirs.inputs.items
-            theirs.outputs = DocumentList(reinsert(inputs, theirs.outputs.items, ours.outputs))
-            ours.outputs = DocumentList()
+            if run.load is None:
+                _move_outputs(run, ours, theirs)
+            else:
+                run.with_batches(ours.node, partial(_move_outputs, run, ours, theirs))
         ours, theirs = ours.sequence.parent, theirs.sequence.parent
+
+
+def _move_outputs(run: Run, ours: Try, theirs: Try) -> None:
+    merged = run.lists.reinsert(theirs.inputs, theirs.outputs.items, ours.outputs)
+    theirs.outputs, ours.outputs = DocumentList(merged), DocumentList()
 
 
 def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
@@ -225,7 +241,9 @@ def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
     first, *more = (root for root in run.roots if root is sequence or root in here)
     if more:
         alone = chain.from_iterable(root.documents for root in more)
-        first.documents = DocumentList(reinsert(run.inputs, first.documents.items, alone))
+        first.documents = DocumentList(
+            run.lists.reinsert(DocumentList(run.inputs), first.documents.items, alone)
+        )
         run.drop(more)
     if first is not sequence and first not in run.deferred_roots:
         run.ready.append(first)
@@ -236,10 +254,10 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
     """Return True if a later step in an enclosing block takes this document along with others."""
     has_others = False
     while isinstance(block := sequence.parent, Scope):
-        has_others = has_others or len(sequence.documents) > 1
+        has_others = has_others or sequence.count > 1
         if has_others and any(map(_takes_whole_list, sequence.steps[sequence.index + 1 :])):
             return True
-        has_others = has_others or len(block.inputs) > 1
+        has_others = has_others or block.inputs.count > 1
         if has_others and any(map(_takes_whole_list, _later_paths(block))):
             return True
         sequence = block.sequence

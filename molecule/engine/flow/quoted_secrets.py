@@ -17,8 +17,9 @@ def update(run: Run, new_data: list[bytes]) -> list[list[str]]:
     for text, name in run.quoted.items():
         if text in run.stored_quotes:
             continue
-        # Encoding hides the boundaries of a word, so its absence cannot be shown.
-        if is_word(text) or SecretMatcher.of_quotes([(text, name)]).quotes(new_data):
+        # Encoding hides the boundaries of a word, and compression the content of a batch.
+        is_hidden = is_word(text) or run.load is not None
+        if is_hidden or SecretMatcher.of_quotes([(text, name)]).quotes(new_data):
             run.stored_quotes[text] = name
     return [[text, name] for text, name in run.stored_quotes.items()]
 

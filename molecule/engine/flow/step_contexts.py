@@ -155,6 +155,17 @@ def for_batch(run: Run, sequence: Sequence, node: StepNode, first: Document) -> 
     return StepContext(node.path, names(run, sequence, bare), run.process.tables)
 
 
+def share_names(run: Run, sequence: Sequence, items: Iterable[Document]) -> bool:
+    """Return whether all these documents and batches have the same `$parent` and caught error."""
+    if isinstance(caught_at(sequence), DocumentList):
+        return False
+    if not run.process.definition.reads_parent:
+        return True
+    parent, *others = {item.id.rpartition(".")[0] for item in items}
+    registries = (*enclosing_parents(sequence), run.parents)
+    return not others and not any(registry.has_any_below(parent) for registry in registries)
+
+
 def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
     """Return the variables for a document, given those of `for_batch`."""
     return shared.with_properties(properties)
@@ -162,9 +173,6 @@ def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
 
 def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
     """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
-    # Known limit: `when` is evaluated for a whole list without yielding to the event loop, so a
-    # slow condition on many documents makes the worker look stuck. The `filter` step does not have
-    # this problem.
     if node.when is None and node.when_empty is not WhenEmpty.FAIL:
         return True
     if node.spec.changes_state and not document.id.endswith(empty_id_suffix(node)):

@@ -9,14 +9,15 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component import failed_records
-from molecule.component.contract import FailedRecord
+from molecule.component.contract import Emit, FailedRecord
+from molecule.component.http_response import Answer
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.flow import body_retries, dead_letter_parents, error_catching
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
-from molecule.engine.state.frames import Effects, Scope, Sequence
+from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass
@@ -27,6 +28,7 @@ from molecule.model.field_types import (
 )
 from molecule.model.naming.ids import DocumentId
 
+ANSWERED = "the caller has already received a response, so this one is ignored"
 OUTPUT_ERROR_CODE = "output"
 """The error code of a step that succeeded but whose result cannot be stored in the document."""
 
@@ -103,6 +105,27 @@ def with_documents(
             ]
 
 
+def routed(node: StepNode, document: Document, emitted: tuple[Emit, ...]) -> list[Emit] | Failure:
+    """Return the documents emitted for one input, with `output` applied to those without a path."""
+    in_paths = [emit for emit in emitted if emit.path in node.paths]
+    here = [emit.document for emit in emitted if emit.path not in node.paths]
+    onward = [] if in_paths and not here else with_documents(node, document, here)
+    if isinstance(onward, Failure):
+        return onward
+    return in_paths + [Emit(None, item) for item in onward]
+
+
+def respond(run: Run, answers: Iterable[Answer]) -> tuple[str, ...]:
+    """Queue a step's HTTP responses, and return a line for the timeline if any is ignored."""
+    return (ANSWERED,) if False in [run.answer(answer) for answer in answers] else ()
+
+
+def with_error(document: Document, failure: Failure) -> Document:
+    """Return a failed document as it continues with `on_error: continue`."""
+    properties = {**document.properties, ERROR_PROPERTY: as_variable(failure.to_dict())}
+    return replace(document, properties=properties)
+
+
 def apply_on_error(
     run: Run, sequence: Sequence, node: StepNode, document: Document, failure: Failure
 ) -> list[Document] | None:
@@ -128,8 +151,7 @@ def apply_on_error(
             return []
         case OnError.CONTINUE:
             run.count_caught(node)
-            properties = {**document.properties, ERROR_PROPERTY: as_variable(failure.to_dict())}
-            return [replace(document, properties=properties)]
+            return [with_error(document, failure)]
         case OnError.DROP:
             run.count_caught(node)
             mark_lost(sequence, document, is_wanted=True)
@@ -177,7 +199,9 @@ def mark_lost(sequence: Sequence, document: Document, *, is_wanted: bool = False
     mark_missing(sequence, is_wanted=is_wanted)
     block = sequence.parent
     while isinstance(block, Scope):
-        if block.inputs.find(document.id) is not None:
+        # These blocks look at their inputs again only to apply their own `on_error`.
+        is_final = isinstance(block, Paths | Foreach) and block.node.on_error is OnError.FAIL
+        if not (is_final and block.inputs.has_batches) and block.inputs.find(document.id):
             block.lost.add(document.id)
         block = block.sequence.parent
 

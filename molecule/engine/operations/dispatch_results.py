@@ -9,6 +9,7 @@ for that document.
 
 from typing import Any, Final
 
+from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
@@ -23,6 +24,11 @@ from molecule.model.runtime.execution_states import ExecutionState
 PURGED: Final = "result_purged"
 TOO_LARGE: Final = "result_too_large"
 _CLASSES: Final = {one.value: one for one in ErrorClass}
+
+
+def awaits_executions(node: StepNode) -> bool:
+    """Return whether the step waits for the executions that it starts."""
+    return node.built_in_type == "dispatch" and node.config.boolean("wait")
 
 
 def wait_for_executions(frame: Effects) -> Paused:

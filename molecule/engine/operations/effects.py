@@ -11,12 +11,13 @@ Invariant: a `once` request is sent again only if it is known not to have happen
 """
 
 from dataclasses import replace
+from functools import partial
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import TakenItems
 from molecule.component.contract import Request
 from molecule.component.paging import page_key
-from molecule.engine.batches import progress, writes
+from molecule.engine.batches import progress, windows, writes
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
@@ -25,6 +26,7 @@ from molecule.engine.flow import (
     step_outcomes,
 )
 from molecule.engine.operations import (
+    dispatch_results,
     file_path_conflicts,
     in_doubt,
     operation_progress,
@@ -35,7 +37,6 @@ from molecule.engine.operations import (
 )
 from molecule.engine.operations.in_doubt import EffectOutcome
 from molecule.engine.protocol.events import (
-    BatchesRan,
     OpenIntent,
     RequestFailed,
     RequestHeld,
@@ -79,6 +80,9 @@ def proceed(run: Run, frame: Effects) -> None:
             if _start_batch(run, frame, frame.batching):
                 return
         if not frame.batch:
+            if is_batch(_current(frame)) or _has_loose_outputs(run, frame):
+                run.with_batches(frame.node, partial(_next_window, run, frame))
+                return
             _prepare(run, frame)
             if frame.stage is Stage.PREPARING:
                 return
@@ -109,9 +113,7 @@ def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
     """Start a request for several documents; return False if the next document goes alone."""
     request = writes.next_request(run, frame, state)
     if request is None:
-        if is_batch(_current(frame)):
-            writes.expand_current(run, frame)
-        return is_batch(_current(frame))
+        return False
     frame.needs, frame.request = writes.needs(run, state), request
     scope = step_contexts.key_scope(run, frame.node)
     suffix = step_contexts.key_suffix(run, frame.sequence)
@@ -120,17 +122,19 @@ def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
     return True
 
 
-def on_expanded(run: Run, frame: Effects, event: BatchesRan) -> None:
-    """Continue with the documents of the current batch."""
-    if isinstance(event.outputs, Failure):
-        run.fail_step(frame.sequence, event.outputs)
-        return
-    documents = [item for item in event.outputs if isinstance(item, Document)]
-    if run.open.pop(frame.key, None) is not None:
-        _abandon(run, frame, documents)
-    elif frame.batching is not None:
-        writes.on_expanded(frame, frame.batching, documents)
-        proceed(run, frame)
+def _has_loose_outputs(run: Run, frame: Effects) -> bool:
+    is_loose = windows.is_loose(run, frame.sequence, frame.outputs)
+    return is_loose and not dispatch_results.awaits_executions(frame.node)
+
+
+def _next_window(run: Run, frame: Effects) -> None:
+    """Pack the output so far, load the next documents if they are in a batch, and continue."""
+    if _has_loose_outputs(run, frame):
+        frame.outputs = windows.packed(run, frame.outputs)
+    if is_batch(_current(frame)):
+        windows.load_requests(run, frame)
+    # Continuing here would nest one call for each window whose documents all bypass the step.
+    run.resumable.append(frame)
 
 
 def resume(run: Run, frame: Effects) -> None:
@@ -307,7 +311,7 @@ def _on_batch_written(run: Run, frame: Effects, state: Batching, duration_us: in
     if run.load is not None:
         run.load.written += count_documents(written)
         inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
-        progress.record_step(run, frame.node, inputs, frame.next, started_at_ms, done=state.removed)
+        progress.record_step(run, frame.node, inputs, frame.next, started_at_ms, done=frame.removed)
     proceed(run, frame)
 
 
@@ -440,9 +444,6 @@ def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
     verdict = in_doubt.recorded_outcome(intent)
     if verdict is EffectOutcome.UNKNOWN and in_doubt.start_verify(run, frame):
         return
-    if verdict is EffectOutcome.GIVEN_UP and is_batch(_current(frame)):
-        writes.expand_current(run, frame)  # Each document becomes a dead letter.
-        return
     run.open.pop(frame.key, None)
     _act_on(run, frame, verdict, "an earlier attempt started the effect and its outcome is unknown")
 
@@ -463,17 +464,20 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
             if not frame.sequence.dropped:
                 send(run, frame)
         case EffectOutcome.GIVEN_UP:
-            _abandon(run, frame, [_current(frame)])
+            _abandon(run, frame)
         case EffectOutcome.UNKNOWN:
             frame.failed = Failure(ErrorClass.TRANSIENT_UNKNOWN, "in_doubt", why, frame.node.path)
             _mark_in_doubt(run, frame, is_fresh=False)
 
 
-def _abandon(run: Run, frame: Effects, documents: list[Document]) -> None:
+def _abandon(run: Run, frame: Effects) -> None:
     """Dead-letter the documents whose effect an operator abandoned, regardless of `on_error`."""
+    if is_batch(_current(frame)) and not run.has_store:
+        run.with_batches(frame.node, partial(_abandon, run, frame))
+        return
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
-    for document in documents:
+    for document in run.lists.documents([_current(frame)]):
         letter = dead_letter_parents.attach(run, frame.sequence, document)
         run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
         step_outcomes.mark_lost(frame.sequence, document)
@@ -483,6 +487,9 @@ def _abandon(run: Run, frame: Effects, documents: list[Document]) -> None:
 
 def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
     """Mark the current document's effect as in doubt, and let the other documents continue."""
+    if run.load is not None and frame.sequence.parent is not None and not run.has_store:
+        run.with_batches(frame.node, partial(_mark_in_doubt, run, frame, is_fresh=is_fresh))
+        return
     # A later owner may know the outcome and keep this document among the others, so no further
     # request may be sent until this state is committed.
     operation_progress.count_result(run, frame)
@@ -502,6 +509,8 @@ def _prepare(run: Run, frame: Effects) -> None:
     documents = sequence.documents.items[frame.next : frame.next + limit]
     chosen = []
     for document in documents:
+        if is_batch(document):
+            break
         wanted = step_contexts.should_run(run, sequence, node, document)
         request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
         frame.batch.append(Prepared(document, request))

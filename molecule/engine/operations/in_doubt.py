@@ -115,7 +115,7 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
 
     The document stays in place if no other document remains, if it is in a `try` that may be
     compensated, if it was split from a document that an enclosing block reuses, if a list step in
-    an enclosing block needs it, if it belongs to a long list, or if steps change variables.
+    an enclosing block needs it, if it is written in a batch, or if steps change variables.
     `is_fresh` means that this owner sent the request, so a later owner may run `verify`.
     """
     run.open.pop(frame.key, None)
@@ -130,7 +130,7 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
         frame.stage, frame.is_fresh = Stage.IN_DOUBT, is_fresh
         run.doubts.append(frame)
         return False
-    copy = detach(frame.sequence, frame.sequence.documents[frame.next])
+    copy = detach(run, frame.sequence, frame.sequence.documents[frame.next])
     mark_missing(frame.sequence, comes_back=lambda block: isinstance(block, Branches))
     detached = Effects(
         copy,
@@ -176,7 +176,7 @@ def _reuses_inputs(block: Scope) -> bool:
 
 def _is_only_document(frame: Effects) -> bool:
     """Return True if no other document remains, so the current one need not be detached."""
-    if len(frame.sequence.documents) > 1:
+    if frame.sequence.count > 1:
         return False
     block = frame.sequence.parent
     while block is not None:

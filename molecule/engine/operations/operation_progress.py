@@ -11,7 +11,7 @@ from molecule.definition.process.model import OutputMode
 from molecule.engine.batches import progress, writes
 from molecule.engine.operations import dispatch_results, waits
 from molecule.engine.protocol.instructions import StepNote
-from molecule.engine.state.document_lists import DocumentList, in_input_order
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     NO_KEY,
@@ -133,18 +133,14 @@ def complete(run: Run, frame: Effects) -> None:
         waits.resume(run, paused)
         return
     record_in_timeline(run, frame)
-    if frame.batching is not None:
-        run.complete(sequence, writes.joined(frame.outputs))
-        return
-    ordered = in_input_order(sequence.documents.items, frame.outputs.items)
     run.complete(
-        sequence, frame.outputs if ordered is frame.outputs.items else DocumentList(ordered)
+        sequence, frame.outputs if frame.batching is None else writes.joined(frame.outputs)
     )
 
 
 def record_in_timeline(run: Run, frame: Effects) -> None:
     """Add the step's entry to the timeline."""
-    failure, removed = frame.failed, frame.batching.removed if frame.batching else 0
+    failure = frame.failed
     run.record_in_timeline(
         frame.sequence,
         frame.node,
@@ -153,7 +149,7 @@ def record_in_timeline(run: Run, frame: Effects) -> None:
             frame.node.type,
             frame.started_at_ms,
             frame.duration_us,
-            count_documents(frame.sequence.documents) + removed,
+            count_documents(frame.sequence.documents) + frame.removed,
             count_documents(frame.outputs),
             frame.retries,
             failure.message if failure else "",

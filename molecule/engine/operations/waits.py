@@ -290,7 +290,7 @@ def _record_in_timeline(run: Run, frame: Paused) -> None:
             frame.node.type,
             frame.started_at_ms,
             max(0, run.now_ms - frame.started_at_ms) * 1_000,
-            len(frame.sequence.documents),
+            frame.sequence.count,
             sum(len(documents) for documents in frame.outputs.values()),
             error=failure.message if failure else "",
             error_code=failure.code if failure else "",

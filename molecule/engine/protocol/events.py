@@ -4,9 +4,9 @@ Each event is a frozen class. Timestamps are cluster time in milliseconds. `call
 the numbers from the matching instruction. Results may arrive in any order, each at most once.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.contract import Emit, EndExecution, Pause, Reply, Request
 from molecule.component.http_response import Answer
@@ -88,6 +88,8 @@ class StepRan:
     notes: tuple[str, ...] = ()
     answers: tuple[Answer, ...] = ()
     """The responses that the step produced for the HTTP caller."""
+    rejected: tuple["FailedRow", ...] = ()
+    """The inputs that a list step has left out because of an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,14 +100,35 @@ class FailedRow:
     failure: Failure
 
 
+SELECTED: Final = ""
+"""The path, in a `BatchOutcome`, of the documents that enter a block or leave through `return`."""
+
+
+@dataclass(slots=True)
+class BatchOutcome:
+    """Where the documents of a `RunBatches` go."""
+
+    onward: list[Document] = field(default_factory=list)
+    """The input of the next step, with the failed documents if `on_error` is `continue`."""
+    routed: dict[str, list[Document]] = field(default_factory=dict)
+    failed: list[FailedRow] = field(default_factory=list)
+    parents: list[Document] = field(default_factory=list)
+    """The documents that were split."""
+    answers: Sequence[Answer] = ()
+    bypassed: int = 0
+    """The number of documents whose `when` is false."""
+    ends: bool = False
+    pauses: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class BatchesRan:
-    """`RunBatches` or `ExpandBatches` finished, with its output or a failure of the whole list."""
+    """`RunBatches` or `ContinueWithBatches` finished. A failure is one of the whole call."""
 
     call: int
     at_ms: int
     duration_us: int
-    outputs: tuple[Document | FailedRow, ...] | Failure
+    outputs: BatchOutcome | Failure
     notes: tuple[str, ...] = ()
 
 

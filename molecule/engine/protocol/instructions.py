@@ -5,6 +5,7 @@ Each instruction is a frozen class, and the shell has one `match` over `Instruct
 Invariant: a `once` request is performed only after the `Commit` with its intent was acknowledged.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,7 +14,9 @@ from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.component.streaming_split import Cursor
 from molecule.definition.process.model import StepNode
+from molecule.engine.lists.list_writer import BatchAccess
 from molecule.engine.protocol.failures import Failure
+from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
@@ -178,25 +181,31 @@ class RunStep:
 
 @dataclass(frozen=True, slots=True)
 class RunBatches:
-    """Run a local step on batches and on the documents between them.
+    """Run a local step, or a block's `when`, on one batch or on a few ordinary documents.
 
-    A step with `Spec.by_row` gets one batch, or sibling documents. Any other gets the whole list.
-    `context` belongs to the first document.
+    With `is_whole`, `documents` is the whole input of a list step.
     """
 
     call: int
     step: StepNode
     documents: tuple[Document, ...]
     context: StepContext
+    """The context that the documents share, apart from their properties."""
+    is_whole: bool = False
+    names_of: Callable[[Document], Names] | None = None
+    """Returns a document's variables, if `$parent` or `$error` differs between the documents."""
+    failure: Failure | None = None
+    """The failure that every selected document gets instead of running the step."""
+    keeps_parents: bool = False
 
 
 @dataclass(frozen=True, slots=True)
-class ExpandBatches:
-    """Return the documents with each batch replaced by those that it stands for."""
+class ContinueWithBatches:
+    """Call `work` with the attempt's batches, in a thread, and report `BatchesRan`."""
 
     call: int
     step: StepNode
-    documents: tuple[Document, ...]
+    work: Callable[[BatchAccess], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -335,5 +344,5 @@ class Finish:
         return self.summarized or count_documents(self.documents)
 
 
-Call = RunStep | RunBatches | ExpandBatches | ReadParts | PrepareRequests | PerformRequest
+Call = RunStep | RunBatches | ContinueWithBatches | ReadParts | PrepareRequests | PerformRequest
 Instruction = Call | Commit | StartTimer | Finish

@@ -131,7 +131,7 @@ def affected_steps(run: Run) -> tuple[str, ...]:
 
 
 def _may_have_had_effect(run: Run, frame: Effects) -> bool:
-    has_written = frame.next or frame.pages or (frame.batching and frame.batching.removed)
+    has_written = frame.next or frame.pages or frame.removed
     is_unknown = frame.may_be_done or run.may_repeat or _was_answered(frame)
     return frame.node.effect is not Effect.PURE and bool(has_written or is_unknown)
 

@@ -6,13 +6,16 @@ position repeatedly therefore costs only as much as the new documents.
 
 import hashlib
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain, pairwise
 from typing import Final
 
-from molecule.model.document import Document, DocumentRef, Stored, is_batch
+from molecule.engine.lists.row_index import ABSENT, RowIndex
+from molecule.engine.lists.row_index import lineage as lineage  # noqa: PLC0414 - part of this API
+from molecule.model.document import Batch, Document, DocumentRef, Stored, is_batch
 from molecule.model.encoding import payload
+from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest, DocumentId
 
 BLOCK_DOCUMENTS: Final = 256
@@ -20,6 +23,7 @@ BLOCK_DOCUMENTS: Final = 256
 _MERGED_BLOCKS: Final = 16
 """The number of full blocks that are merged into one, unless the result would be too large."""
 _MERGED_BYTES_MAX: Final = 4 * 1024 * 1024
+_REENCODED_BYTES_MAX: Final = 128 * 1024
 BLOCK_BYTES_MAX: Final = 16 * 1024 * 1024
 """Larger blocks are divided, because a full block of documents of a few hundred KB each would
 exceed the store's size limit.
@@ -110,13 +114,19 @@ class DocumentList:
     __slots__ = (
         "_above",
         "_above_until",
+        "_batched_rows",
+        "_batches",
         "_by_id",
+        "_counted_until",
         "_named_until",
         "_rest",
         "_rest_until",
         "_sealed",
         "_sealed_until",
+        "index",
         "items",
+        "packed",
+        "window",
     )
 
     def __init__(self, items: Iterable[Document] = ()) -> None:
@@ -124,7 +134,7 @@ class DocumentList:
         self._sealed: list[Block] = []
         self._sealed_until = 0
         self._rest: list[Block] = []
-        """The encoded documents after the last full block, valid until the next append."""
+        """The encoded documents after the last full block."""
         self._rest_until = 0
         self._by_id: dict[DocumentId, Document] = {}
         """An index by document id, built on first use."""
@@ -132,6 +142,12 @@ class DocumentList:
         self._above: set[DocumentId] | None = None
         """The ids of the documents and all their ancestors, built on first use."""
         self._above_until = 0
+        self._batches = self._batched_rows = self._counted_until = 0
+        self.packed = 0
+        """The number of items that are already in batches, as far as they can be."""
+        self.index: RowIndex | None = None
+        self.window: DocumentList | None = None
+        """The rows that a `foreach` has loaded, which spare it an index of all rows."""
 
     def __len__(self) -> int:
         return len(self.items)
@@ -145,7 +161,34 @@ class DocumentList:
     @property
     def has_batches(self) -> bool:
         """Whether any document stands for several."""
-        return any(map(is_batch, self.items))
+        if self._counted_until < len(self.items):
+            for item in self.items[self._counted_until :]:
+                if type(item.value) is Batch:
+                    self._batches += 1
+                    self._batched_rows += item.value.count
+            self._counted_until = len(self.items)
+        return self._batches > 0
+
+    @property
+    def count(self) -> int:
+        """The number of documents, including all that a batch stands for."""
+        return len(self.items) + (self._batched_rows - self._batches if self.has_batches else 0)
+
+    def between(self, start: int, stop: int) -> list[Document]:
+        """Return the documents and the parts of batches from position `start` up to `stop`."""
+        if not self.has_batches:
+            return self.items[start:stop]
+        selected: list[Document] = []
+        for item in self.items:
+            count = item.value.count if is_batch(item) else 1
+            first, last = max(start, 0), min(stop, count)
+            if last - first == count:
+                selected.append(item)
+            elif first < last:
+                part = item.value.changed(start=item.value.start + first, count=last - first)
+                selected.append(part.held_by(item))
+            start, stop = start - count, stop - count
+        return selected
 
     def append(self, document: Document) -> None:
         """Append one document."""
@@ -156,7 +199,17 @@ class DocumentList:
         self.items.extend(documents)
 
     def find(self, name: DocumentId) -> Document | None:
-        """Return the first document with this id, or None."""
+        """Return the document with this id, or None. A row of a batch may lack its value."""
+        item = self.find_item(name)
+        if item is not None or not self.has_batches:
+            return item
+        if self.index is not None:
+            return None if self.index.position(name) == ABSENT else Document(name, None)
+        invariant(self.window is not None, "a list with batches is searched without an index")
+        return self.window.find_item(name) if self.window else None
+
+    def find_item(self, name: DocumentId) -> Document | None:
+        """Return the first document or batch with this id, without looking inside batches."""
         if self._named_until < len(self.items):
             for document in self.items[self._named_until :]:
                 self._by_id.setdefault(document.id, document)
@@ -184,14 +237,30 @@ class DocumentList:
         while self._sealed_until < full:
             end = self._sealed_until + BLOCK_DOCUMENTS
             self._sealed += _encode_blocks(self.items[self._sealed_until : end])
-            self._sealed_until = end
+            self._sealed_until = self._rest_until = end
+            self._rest = []
             if end % (BLOCK_DOCUMENTS * _MERGED_BLOCKS) == 0:
                 self._join()
         if self._rest_until != len(self.items):
-            self._rest, self._rest_until = [], len(self.items)
-            if full < len(self.items):
-                self._rest = _encode_blocks(self.items[full:])
+            self._encode_rest()
         return [*self._sealed, *self._rest]
+
+    def _encode_rest(self) -> None:
+        """Encode the new documents, together with the small blocks before them.
+
+        A stored block is encoded again only if it then doubles, so a checkpoint after every
+        document does not take quadratic time.
+        """
+        start, self._rest_until = self._rest_until, len(self.items)
+        while self._rest:
+            last = self._rest[-1]
+            if last.reference is not None and (
+                len(last.documents) > len(self.items) - start
+                or last.reference.size_bytes > _REENCODED_BYTES_MAX
+            ):
+                break
+            start -= len(self._rest.pop().documents)
+        self._rest += _encode_blocks(self.items[start:])
 
     def _join(self) -> None:
         """Merge the most recent encoded blocks into one, to keep checkpoints small.
@@ -214,12 +283,13 @@ class Parents:
     whose other paths hold the same documents.
     """
 
-    __slots__ = ("_by_id", "_first", "listed", "of_path")
+    __slots__ = ("_above", "_by_id", "_first", "listed", "of_path")
 
     def __init__(self, items: Iterable[Document] = (), *, of_path: bool = False) -> None:
         self._by_id: dict[DocumentId, Document] = {}
         self._first: dict[DocumentId, Document] = {}
         """The first version of each document that was split more than once."""
+        self._above: set[str] = set()
         self.listed = DocumentList()
         self.of_path = of_path
         for document in items:
@@ -234,6 +304,13 @@ class Parents:
             self._first.setdefault(document.id, existing)
         self._by_id[document.id] = document
         self.listed.append(document)
+        above = document.id.rpartition(".")[0]
+        if above not in self._above:
+            self._above.update(("", *lineage(DocumentId(above))))
+
+    def has_any_below(self, name: str) -> bool:
+        """Return True if a descendant of this id is registered."""
+        return name in self._above
 
     def add_if_absent(self, document: Document) -> None:
         """Register a document unless one with the same id is already registered."""
@@ -302,35 +379,19 @@ def interleave(
     return [*result, *waiting]
 
 
-def merge_in_order(
-    inputs: Sequence[Document], first: Sequence[Document], second: Sequence[Document]
-) -> Sequence[Document]:
-    """Merge two lists in input order.
-
-    If steps have reordered one of the lists, it keeps its order and the other is interleaved with
-    it.
-    """
-    for own, other in ((second, first), (first, second)):
-        if in_input_order(inputs, own) is not own:
-            return interleave(inputs, in_input_order(inputs, other), own)
-    return in_input_order(inputs, [*first, *second])
-
-
 def reinsert(
-    inputs: Sequence[Document], others: Sequence[Document], detached: Iterable[Document]
-) -> list[Document]:
-    """Merge documents that continued separately (`detached`) back into a list, in input order.
+    position: Callable[[DocumentId], int], others: Iterable[Document], detached: Iterable[Document]
+) -> Iterator[Document]:
+    """Merge documents that continued separately back into a list, given each input's position.
 
     Documents split from the same input are placed in the order in which they were split.
     """
-    indexes = {document.id: place for place, document in enumerate(inputs)}
-    waiting = deque(sorted(detached, key=lambda document: _sort_key(indexes, document.id)))
-    result: list[Document] = []
+    waiting = deque(sorted(detached, key=lambda document: _sort_key(position, document.id)))
     for document in others:
-        while waiting and _sort_key(indexes, waiting[0].id) < _sort_key(indexes, document.id):
-            result.append(waiting.popleft())
-        result.append(document)
-    return [*result, *waiting]
+        while waiting and _sort_key(position, waiting[0].id) < _sort_key(position, document.id):
+            yield waiting.popleft()
+        yield document
+    yield from waiting
 
 
 def ancestor(inputs: DocumentList, document: Document) -> Document:
@@ -342,22 +403,13 @@ def is_copy(document: DocumentId) -> bool:
     return document.rpartition(".")[2].startswith(COPY)
 
 
-def lineage(document: DocumentId) -> Iterator[DocumentId]:
-    """Yield the id and then its ancestors' ids, for example `7.2.0`, `7.2`, `7`."""
-    name = str(document)
-    yield document
-    while (cut := name.rfind(".")) > 0:
-        name = name[:cut]
-        yield DocumentId(name)
-
-
 def _sort_key(
-    indexes: dict[DocumentId, int], document: DocumentId
+    position: Callable[[DocumentId], int], document: DocumentId
 ) -> tuple[int, list[tuple[int, str]]]:
     """Return a sort key: the index of the document's input, then its id segments below that."""
-    above = next((name for name in lineage(document) if name in indexes), document)
+    above = next((name for name in lineage(document) if position(name) != ABSENT), document)
     below = document[len(above) :].split(".")[1:]
-    return indexes.get(above, 0), [(int(n) if n.isdecimal() else 0, n) for n in below]
+    return max(position(above), 0), [(int(n) if n.isdecimal() else 0, n) for n in below]
 
 
 def _input_index(indexes: dict[DocumentId, int], document: DocumentId, default: int) -> int:

@@ -25,6 +25,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.id_set import IdSet
 from molecule.engine.state.pending_document import Pending
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.document import Document
@@ -80,6 +81,11 @@ class Sequence:
         if self.first is None:
             self.first = self.documents[0].id if self.documents else NO_DOCUMENT
 
+    @property
+    def count(self) -> int:
+        """The number of documents that have reached the current step."""
+        return self.documents.count + (self.inner.removed if isinstance(self.inner, Effects) else 0)
+
 
 @dataclass(slots=True, eq=False)
 class Local:
@@ -95,7 +101,7 @@ class Local:
 
 @dataclass(slots=True, eq=False)
 class Batched:
-    """The frame of a pure step whose input contains batches; see `batches/local_steps.py`.
+    """The frame of a pure step whose input contains batches; see `batches/pure_steps.py`.
 
     `next` is the index of the first unfinished input, and the running call has `taken` inputs.
     """
@@ -105,6 +111,9 @@ class Batched:
     next: int = 0
     taken: int = 0
     outputs: DocumentList = field(default_factory=DocumentList)
+    routed: dict[str, DocumentList] = field(default_factory=dict)
+    """The documents for each of the step's paths."""
+    bypassed: int = 0
     failure: Failure | None = None
     """The failure of a list step, which is being applied to each of its documents."""
     failed: Failure | None = None
@@ -164,8 +173,6 @@ class Batching:
     needs: int | None = None
     is_refused: bool = False
     """Whether the operation has asked for single documents."""
-    removed: int = 0
-    """The number of finished documents that are no longer in the step's input."""
 
 
 @dataclass(slots=True, eq=False)
@@ -221,6 +228,8 @@ class Effects:
     """The dispatched execution of each document, awaited once all documents are handled."""
     batching: Batching | None = None
     """Set if a request may write several documents."""
+    removed: int = 0
+    """The number of finished documents that are no longer in the step's input."""
 
 
 @dataclass(slots=True, eq=False)
@@ -261,7 +270,7 @@ class Paths:
     """The failure held until the work in flight inside has ended. All blocks have this field."""
     detached: set[DocumentId] = field(default_factory=set)
     """The inputs that continue on a detached branch. All blocks have this field."""
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     """The inputs that failed individually inside and do not continue. All blocks have this
     field.
     """
@@ -291,11 +300,13 @@ class Foreach:
     active: dict[int, Sequence] = field(default_factory=dict)
     failing: Failure | None = None
     detached: set[DocumentId] = field(default_factory=set)
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
     started_at_ms: int = 0
     is_spread: bool = False
     steps: tuple[StepNode, ...] = field(init=False)
+    loaded: dict[int, list[Document]] = field(default_factory=dict)
+    """If the input has batches, the documents of the running and the next items."""
 
     def __post_init__(self) -> None:
         self.steps = parent_steps(self.node) if self.is_spread else self.node.paths["steps"]
@@ -303,7 +314,7 @@ class Foreach:
     @property
     def items(self) -> int:
         """The total number of items."""
-        return -(-len(self.inputs) // self.size)
+        return -(-self.inputs.count // self.size)
 
 
 @dataclass(slots=True, eq=False)
@@ -329,7 +340,7 @@ class Streamed:
     parents: Parents = field(default_factory=Parents)
     failing: Failure | None = None
     detached: set[DocumentId] = field(default_factory=set)
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
     started_at_ms: int = 0
 
@@ -365,9 +376,11 @@ class Try:
     """The inputs of the current retry."""
     unrepeatable: DocumentList = field(default_factory=DocumentList)
     """The inputs that must not be retried; see `flow/body_retries.py`."""
+    fails_siblings: bool = False
+    """Whether a failed input may still have other documents in progress."""
     failing: Failure | None = None
     detached: set[DocumentId] = field(default_factory=set)
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
     started_at_ms: int = 0
 
@@ -394,7 +407,7 @@ class Branches:
     """The documents that each path has split, kept separate because all paths use the same ids."""
     failing: Failure | None = None
     detached: set[DocumentId] = field(default_factory=set)
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
     started_at_ms: int = 0
 
@@ -415,7 +428,7 @@ class Repeat:
     """The documents split in this iteration, kept separate because iterations reuse ids."""
     failing: Failure | None = None
     detached: set[DocumentId] = field(default_factory=set)
-    lost: set[DocumentId] = field(default_factory=set)
+    lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
     started_at_ms: int = 0
 

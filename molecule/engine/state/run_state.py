@@ -2,11 +2,11 @@
 
 The modules for sequences, blocks, effects and commits share state only through `Run`.
 
-Invariant: the state changes only inside `Interpreter.handle`.
+Invariant: the state changes only inside `Interpreter.handle`, or in a `ContinueWithBatches`.
 """
 
 from collections import deque
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Final, Protocol
@@ -17,6 +17,7 @@ from molecule.component.http_response import Answer
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.lists.list_operations import IN_MEMORY, Lists
 from molecule.engine.protocol.events import OpenIntent, StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
@@ -30,7 +31,7 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.engine.state.child_execution_steps import child_steps
-from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
+from molecule.engine.state.document_lists import DocumentList, Parents
 from molecule.engine.state.execution_variables import ExecutionVariables
 from molecule.engine.state.failure_percentage import FailureShare
 from molecule.engine.state.frames import (
@@ -61,6 +62,9 @@ from molecule.model.settings.limits import FEW_DEAD_LETTERS
 _DEAD_LETTERS_PER_COMMIT: Final = 5_000
 """A commit is requested at this many unsent dead letters, to bound their memory."""
 
+_DOCUMENT_BYTES: Final = 1_500
+"""The approximate memory of an ordinary document."""
+
 
 @dataclass(frozen=True, slots=True)
 class ExecutionFacts:
@@ -86,6 +90,8 @@ class ExecutionFacts:
     """How to treat `once` effects that may have happened before a restore: `done` or `verify`."""
     batches: bool = False
     """Whether the shell and all nodes support long lists and writes of several documents."""
+    batches_in_blocks: bool = True
+    """Whether all nodes can resume a block or a request whose input has batches."""
     keeps_failures: bool = False
     """Whether to report the document and the request with which a step fails."""
     keeps_resume_point: bool = False
@@ -164,6 +170,10 @@ class Run:
     may_repeat = False
     """Whether an earlier owner may have sent requests after its last checkpoint."""
     observer: StepObserver | None = None
+    lists: Lists = IN_MEMORY
+    """The operations on lists, which can read batches only inside `with_batches`."""
+    merged_result: tuple[Document, ...] | None = None
+    """The execution's result, if it was merged from lists with batches."""
     load: LoadProgress | None = None
     """The progress of long lists, once there has been one."""
     variables: ExecutionVariables | None = None
@@ -187,6 +197,10 @@ class Run:
         self.inputs: tuple[Document, ...] = ()
         self.instructions: list[Instruction] = []
         self.ready: deque[Sequence] = deque()
+        self.continuations: list[tuple[StepNode, Callable[[], None]]] = []
+        """The transitions that wait for access to batches; see `batches/continuations.py`."""
+        self.resumable: list[Effects] = []
+        """The operations that have loaded their next documents."""
         self.raised: deque[tuple[Sequence, Failure]] = deque()
         self.calls: dict[int, Local | Batched | Effects | Streamed] = {}
         self.timers: dict[int, Effects | Paused] = {}
@@ -271,7 +285,7 @@ class Run:
     @property
     def is_busy(self) -> bool:
         """Whether any work is in flight, about to be sent, or paused only briefly."""
-        return bool(self.calls or self.waiting) or self.has_short_wait()
+        return bool(self.calls or self.waiting or self.continuations) or self.has_short_wait()
 
     @property
     def is_closing(self) -> bool:
@@ -307,6 +321,31 @@ class Run:
         """Emit an instruction whose result event is delivered to `frame`."""
         self.calls[instruction.call] = frame
         self.instructions.append(instruction)
+
+    def with_batches(self, node: StepNode, transition: Callable[[], None]) -> None:
+        """Run a transition that reads or stores batches, before any other event or checkpoint.
+
+        The caller must not rely on the transition having run when this returns.
+        """
+        if self.lists is IN_MEMORY:
+            self.continuations.append((node, transition))
+        else:
+            transition()
+
+    @property
+    def has_store(self) -> bool:
+        """Whether `lists` can read batches now."""
+        return self.lists is not IN_MEMORY
+
+    def memory_failure(
+        self, node: StepNode, count: int, reason: str, size_bytes: int = 0
+    ) -> Failure | None:
+        """Return a failure if a worker cannot hold `count` ordinary documents."""
+        allowed = self.limits.worker_memory_bytes_max // 2
+        if not allowed or count * _DOCUMENT_BYTES + size_bytes <= allowed:
+            return None
+        message = f"{count:,} documents do not fit in memory (worker_memory_bytes_max), {reason}"
+        return Failure(ErrorClass.LIMIT, "long_list", message, node.path)
 
     def pause(self, frame: Effects | Paused, until_ms: int) -> None:
         """Pause `frame` until `until_ms`; if that is 0, only a later owner resumes it."""
@@ -380,8 +419,8 @@ class Run:
 
     def complete_in_order(self, sequence: Sequence, documents: DocumentList) -> None:
         """Complete the sequence's current step, with its output sorted into input order."""
-        inputs = sequence.documents.items
-        self.complete(sequence, DocumentList(in_input_order(inputs, documents.items)))
+        ordered = self.lists.in_input_order(sequence.documents, documents.items)
+        self.complete(sequence, DocumentList(ordered))
 
     def note_failure(self, node: StepNode, document: Document, request: Request | None) -> None:
         """Remember a step's failing document, in case the process does not handle its error."""
@@ -467,6 +506,13 @@ class Run:
 
         Inside a `repeat`, the registration belongs to the current iteration.
         """
+        if self.load is not None:
+            if not self.process.definition.reads_parent:
+                return
+            reason = "where `$parent` keeps them; copy the fields that you need with `set` instead"
+            node = sequence.steps[sequence.index]
+            if failure := self.memory_failure(node, len(self.parents.listed), reason):
+                self.close(failure)
         remember = Parents.add
         for registry in (*enclosing_parents(sequence), self.parents):
             if not registry.of_path:

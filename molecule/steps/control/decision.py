@@ -1,10 +1,12 @@
 """The `decision` step: choose one of two paths by a condition."""
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
+from molecule.model.encoding.row_batches import Rows
 
 
 @step(
@@ -43,3 +45,9 @@ class Decision:
         """Emit the document to `then`, to `else` or, without `else`, to the next step."""
         holds = self._condition.is_true(document, context.names)
         return Emit("then" if holds else self._else, document)
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
+        """Route a batch by column."""
+        holds = self._condition.condition_over(rows, rows.properties, context.names)
+        choices = ["then" if value is True else self._else for value in holds.values]
+        return RowsOutcome.routed(rows, choices, holds.errors)

@@ -3,14 +3,19 @@
 from collections.abc import Callable
 from fnmatch import fnmatchcase
 
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import Expression
 from molecule.model.document import Document
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
 
-_Matcher = Callable[[Document, StepContext, str], bool]
+_Matcher = Expression | Callable[[str], bool]
+"""A condition on the document, or a test of its key."""
 
 
 @step(
@@ -77,9 +82,38 @@ class Route:
         """Emit the document to the first matching path, in the order of the definition."""
         text = self._by.text(document, context.names) if self._by and self._needs_key else ""
         for name, matches in self._paths:
-            if matches(document, context, text):
+            if (
+                matches.is_true(document, context.names)
+                if isinstance(matches, Expression)
+                else matches(text)
+            ):
                 return Emit(name, document)
         return Emit(self._default, document)
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
+        """Route a batch by column. A condition sees only the rows that no earlier path took."""
+        keys, errors = (
+            keys_and_errors(self._by, rows, context.names)
+            if self._by and self._needs_key
+            else ([], {})
+        )
+        choices = [self._default] * rows.count
+        left = [index for index in range(rows.count) if index not in errors]
+        for name, matches in self._paths:
+            if not left:
+                break
+            if isinstance(matches, Expression):
+                part = rows if len(left) == rows.count else rows.take(left)
+                holds = matches.condition_over(part, rows.properties, context.names)
+                errors |= {left[index]: error for index, error in holds.errors.items()}
+                results = holds.values
+            else:
+                results = [matches(keys[index]) for index in left]
+            for index, result in zip(left, results, strict=True):
+                if result is True:
+                    choices[index] = name
+            left = [index for index, result in zip(left, results, strict=True) if result is False]
+        return RowsOutcome.routed(rows, choices, errors)
 
 
 def _build_matcher(name: str, path: Config, config: Config) -> _Matcher:
@@ -89,12 +123,10 @@ def _build_matcher(name: str, path: Config, config: Config) -> _Matcher:
     if len(selectors) != 1:
         raise InvalidConfig(f"paths.{name}: needs exactly one of is, like and if")
     if selectors == ["if"]:
-        condition = path.expression("if")
-        return lambda document, context, _: condition.is_true(document, context.names)
+        return path.expression("if")
     if not config.has("by"):
         raise InvalidConfig(f"by is missing: paths.{name}.{selectors[0]} requires it")
     if selectors == ["is"]:
-        values = frozenset(path.texts("is"))
-        return lambda _, __, text: text in values
+        return frozenset(path.texts("is")).__contains__
     patterns = path.texts("like")
-    return lambda _, __, text: any(fnmatchcase(text, pattern) for pattern in patterns)
+    return lambda text: any(fnmatchcase(text, pattern) for pattern in patterns)

@@ -1,20 +1,21 @@
 """The `running_total` step: give each document the sum so far, or its number."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
 from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import names_for
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
 
 
 @dataclass(slots=True)
@@ -59,10 +60,8 @@ class _Total:
         ),
     ),
 )
-class RunningTotal:
+class RunningTotal(BatchListStep):
     """Adds up in list order."""
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._into = config.text("into")
@@ -70,20 +69,18 @@ class RunningTotal:
         self._by = config.optional_expression("by")
         self._reset = config.optional_expression("reset")
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit each document with its total."""
-        totals: dict[str, _Total] = {}
-        return [
-            Emit(None, document.with_value(self._add(totals, document, context.names_of(index))))
-            for index, document in enumerate(documents)
-        ]
-
-    def process_long_list(self, source: LongList) -> Iterator[Rows]:
-        """Yield each batch with its totals."""
+    def process_long_list(self, source: LongList) -> Iterator[Document]:
+        """Yield each document with its total."""
         totals: dict[str, _Total] = {}
         for rows in source.batches():
             names = source.context(rows).names
-            yield rows.with_values([self._add(totals, one, names) for one in rows.documents()])
+            for document in rows.documents():
+                try:
+                    value = self._add(totals, document, names_for(document, rows, names))
+                except StepError as error:
+                    source.reject(document, error)
+                else:
+                    yield document.with_value(value)
 
     def _add(
         self, totals: dict[str, _Total], document: Document, names: Names
@@ -93,9 +90,9 @@ class RunningTotal:
             raise data_error("into: the document is not an object; parse it first", field="into")
         key = self._by.text(document, names) if self._by else ""
         reset_key = self._reset.value(document, names) if self._reset else None
-        if key not in totals or totals[key].reset_key != reset_key:
-            totals[key] = _Total(reset_key)
-        total = totals[key]
+        total = totals.get(key)
+        if total is None or total.reset_key != reset_key:
+            total = _Total(reset_key)
         amount = self._of.value(document, names) if self._of else 1
         if amount not in (NOTHING, None, ""):
             if (number := decimal_of(amount)) is None:
@@ -103,4 +100,5 @@ class RunningTotal:
                 raise data_error(message, field="of")
             total.sum = exact_sum((total.sum, number))
             total.is_text |= type(amount) is str
+        totals[key] = total
         return {**fields, self._into: document_value(total.sum, as_text=total.is_text)}

@@ -1,14 +1,20 @@
 """The `assert` step: check conditions that must hold at this point of the process."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator
+from typing import Any
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import memory_bytes
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import names_for
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
+from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression, format_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 
 _SAMPLES_MAX = 3
@@ -40,7 +46,6 @@ _CODE = "assert"
             "`data` (`assert`): a condition is false. The message shows the first offending "
             "documents."
         ),
-        by_row=True,
         example=Example(
             config="{type: assert, that: amount > 0, together: $sum($.amount) = 3}",
             given=({"amount": 1}, {"amount": 2}),
@@ -48,7 +53,7 @@ _CODE = "assert"
         ),
     ),
 )
-class Assert:
+class Assert(BatchListStep):
     """Checks conditions on the list, and passes the documents on unchanged if they hold."""
 
     def __init__(self, config: Config) -> None:
@@ -57,33 +62,53 @@ class Assert:
         if self._that is None and self._together is None:
             raise InvalidConfig("assert needs at least one of that and together")
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit the documents unchanged, or raise `StepError` if a condition is false."""
+    def process_long_list(self, source: LongList) -> Iterator[Rows]:
+        """Yield the documents unchanged, or raise `StepError` if a condition is false."""
         if self._that is not None:
-            _check_each(self._that, documents, context)
+            _check_each(self._that, source)
         if self._together is not None:
-            _check_all(self._together, documents, context)
-        return [Emit(None, document) for document in documents]
+            _check_all(self._together, source)
+        return source.batches()
 
 
-def _check_each(that: Expression, documents: Sequence[Document], context: StepContext) -> None:
-    failing = [
-        item
-        for index, item in enumerate(documents)
-        if not that.is_true(item, context.names_of(index))
-    ]
-    if not failing:
-        return
-    samples = ", ".join(f"{item.id}: {format_value(item.value)}" for item in failing[:_SAMPLES_MAX])
-    count = f"{len(failing)} of {len(documents)} documents"
-    raise _assertion_error(f"{that.source} does not hold for {count}: {samples}")
+def _check_each(that: Expression, source: LongList) -> None:
+    first: list[Document] = []
+    failing = 0
+    for rows in source.batches():
+        holds = that.condition_over(rows, rows.properties, source.context(rows).names)
+        if holds.errors:
+            raise holds.errors[min(holds.errors)]
+        indexes = [index for index, value in enumerate(holds.values) if not value]
+        failing += len(indexes)
+        if shown := indexes[: _SAMPLES_MAX - len(first)]:
+            first += rows.take(shown).documents()
+    if failing:
+        samples = ", ".join(f"{item.id}: {format_value(item.value)}" for item in first)
+        count = f"{failing} of {source.count} documents"
+        raise _assertion_error(f"{that.source} does not hold for {count}: {samples}")
 
 
-def _check_all(that: Expression, documents: Sequence[Document], context: StepContext) -> None:
-    combined = Document(documents[0].id, [item.value for item in documents])
-    if not that.is_true(combined, context.names):
-        samples = ", ".join(format_value(item.value) for item in documents[:_SAMPLES_MAX])
-        count = f"{len(documents)} documents"
+def _check_all(that: Expression, source: LongList) -> None:
+    values: list[Any] = []
+    size_bytes = 0
+    for rows in source.batches():
+        size_bytes += 0 if source.is_in_memory else rows.size_bytes
+        if memory_bytes(source.count, size_bytes) > MEMORY_LIMIT.bytes_max // 2:
+            raise StepError(
+                f"together: {source.count:,} documents do not fit in one value "
+                "(worker_memory_bytes_max); compute the totals with `aggregate` in the first path "
+                "of a `branch`, and assert on those",
+                error_class=ErrorClass.LIMIT,
+                error_code="long_list",
+            )
+        values += rows.values()
+    head = next(source.batches())
+    (first,) = head.slice(0, 1).documents()
+    if not that.is_true(
+        Document(first.id, values), names_for(first, head, source.context(head).names)
+    ):
+        samples = ", ".join(map(format_value, values[:_SAMPLES_MAX]))
+        count = f"{source.count} documents"
         raise _assertion_error(
             f"{that.source} does not hold for the {count}, starting with {samples}"
         )

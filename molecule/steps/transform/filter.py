@@ -9,6 +9,7 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
 
 
 @step(
@@ -43,15 +44,16 @@ class Filter:
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
         """Emit the documents that satisfy the condition."""
-        return [
-            Emit(None, document)
-            for index, document in enumerate(documents)
-            if self._condition.is_true(document, context.names_of(index))
-        ]
+        kept = []
+        for index, document in enumerate(documents):
+            try:
+                if self._condition.is_true(document, context.names_of(index)):
+                    kept.append(Emit(None, document))
+            except StepError as error:
+                context.reject(document, error)
+        return kept
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
         """Filter a batch by column."""
         holds = self._condition.condition_over(rows, rows.properties, context.names)
-        if holds.errors:
-            raise holds.errors[min(holds.errors)]
-        return RowsOutcome(rows.where(holds.values))
+        return RowsOutcome(rows.where([value is True for value in holds.values]), holds.errors)

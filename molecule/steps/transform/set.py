@@ -1,14 +1,18 @@
 """The `set` step: write document properties."""
 
 from dataclasses import replace
+from itertools import repeat
+from typing import Any
 
 from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import map_rows
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.document import Document
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
@@ -41,6 +45,7 @@ class Set:
 
     def __init__(self, config: Config) -> None:
         self._set = config.expressions("set")
+        self._names = {name.removesuffix("[]") for name in self._set.items}
         if TRIGGER_PROPERTY in self._set.items:
             raise InvalidConfig(
                 f"set: the property {TRIGGER_PROPERTY} is reserved for the trigger; use "
@@ -50,16 +55,27 @@ class Set:
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new properties."""
         written = self._set.values(document, context.names)
-        named = {name.removesuffix("[]") for name in self._set.items}
-        kept = {name: value for name, value in document.properties.items() if name not in named}
-        return Emit(None, replace(document, properties={**kept, **written}))
+        return Emit(None, replace(document, properties=self._merged(document.properties, written)))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
-        """Set properties that do not depend on the rows, without decoding any of them."""
-        if not all(expression.is_constant for expression in self._set.items.values()):
-            return None
-        try:
-            emit = self.process(Document(DocumentId(""), {}, properties=rows.properties), context)
-        except StepError:
-            return None
-        return RowsOutcome(replace(rows, properties=emit.document.properties))
+        """Set the properties of a batch, and decode only the columns that they depend on."""
+        if rows.own is None and all(one.is_constant for one in self._set.items.values()):
+            try:
+                emit = self.process(
+                    Document(DocumentId(""), {}, properties=rows.properties), context
+                )
+            except StepError:
+                return None
+            return RowsOutcome(replace(rows, properties=emit.document.properties))
+        written = map_rows(self._set, rows, context.names)
+        rows = rows.where([index not in written.errors for index in range(rows.count)])
+        before = rows.own.values if rows.own else repeat((rows.media_type, rows.properties))
+        own = [
+            [media_type, self._merged(properties, values)]
+            for (media_type, properties), values in zip(before, written.rows.values(), strict=False)
+        ]
+        return RowsOutcome(replace(rows, properties={}, own=Column(own)), written.errors)
+
+    def _merged(self, properties: dict[str, Any], written: dict[str, Any]) -> dict[str, Any]:
+        kept = {name: value for name, value in properties.items() if name not in self._names}
+        return kept | written

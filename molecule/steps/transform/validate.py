@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.json_schema import Schema
@@ -11,6 +12,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 
 REJECTED = "rejected"
@@ -82,6 +84,35 @@ class Validate:
             "reasons": reasons,
         }
         return Emit(REJECTED, replace(document, properties={**document.properties, "error": error}))
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
+        """Find the valid rows by column, and let `process` explain the others."""
+        valid = [True] * rows.count
+        if self._schema is not None:
+            try:
+                valid = [not self._schema.validation_errors(value) for value in rows.values()]
+            except StepError:
+                return None
+        for _, that in self._rules:
+            holds = that.condition_over(rows, rows.properties, context.names).values
+            valid = [before and value is True for before, value in zip(valid, holds, strict=True)]
+        indexes = [index for index, is_valid in enumerate(valid) if not is_valid]
+        rejected, errors = [], {}
+        for index, document in zip(
+            indexes, rows.take(indexes).documents() if indexes else (), strict=True
+        ):
+            names = context.names.with_properties(document.properties) if rows.own else None
+            try:
+                emit = self.process(document, replace(context, names=names) if names else context)
+            except StepError as error:
+                errors[index] = error
+                continue
+            if emit.path is None:
+                valid[index] = True
+            else:
+                rejected.append(emit.document)
+        paths = {REJECTED: Rows.of_documents(rejected)} if rejected else {}
+        return RowsOutcome(rows.where(valid), errors, paths)
 
     def _reasons(self, document: Document, context: StepContext) -> list[dict[str, Any]]:
         reasons = []

@@ -3,6 +3,7 @@
 import hashlib
 import time
 from collections.abc import Callable
+from typing import Final
 
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
@@ -17,6 +18,8 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.runtime.record_reader import RecordReader
+
+_BATCHES_IN_BLOCKS_RULES: Final = 9
 
 
 def execution_facts(
@@ -40,6 +43,7 @@ def execution_facts(
         spreads=parent is None,
         assume=order.assume,
         batches=order.batches,
+        batches_in_blocks=order.rules >= _BATCHES_IN_BLOCKS_RULES,
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,
         keeps_failures=keeps_failures,
         # Both need the same rules version.

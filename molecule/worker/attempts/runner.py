@@ -29,7 +29,7 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Commit,
-    ExpandBatches,
+    ContinueWithBatches,
     Finish,
     Instruction,
     PerformRequest,
@@ -282,8 +282,10 @@ class ExecutionRunner:
         await self._checkpoint_and_hand_back()
 
     def _may_start(self, instruction: Instruction) -> bool:
-        if self._hand_back_mode is HandBackMode.NOT or isinstance(instruction, Commit):
+        if self._hand_back_mode is HandBackMode.NOT:
             return True
+        if isinstance(instruction, Commit | ContinueWithBatches):
+            return True  # The last checkpoint has to wait for these.
         # A request whose intent is committed must still be sent, or its effect would be left in
         # doubt.
         return isinstance(instruction, PerformRequest) and self._sender.has_intent(instruction)
@@ -361,7 +363,7 @@ class ExecutionRunner:
                 return await self._prepare(instruction)
             case ReadParts():
                 work = self._read_parts(instruction)
-            case RunBatches() | ExpandBatches():
+            case RunBatches() | ContinueWithBatches():
                 work = self._run_batches(instruction)
             case PerformRequest():
                 work = self._sender.perform(instruction, opened)
@@ -401,7 +403,7 @@ class ExecutionRunner:
             self.running_steps.end(item.call)
         return component_calls.step_event(item, outcomes, at_ms=self._now_ms(), spent_us=spent_us)
 
-    async def _run_batches(self, item: RunBatches | ExpandBatches) -> Event:
+    async def _run_batches(self, item: RunBatches | ContinueWithBatches) -> Event:
         async with self.running_steps.turn():
             await self.running_steps.begin(item.call, item.step.path)
             began = time.perf_counter_ns()

@@ -10,10 +10,11 @@ from typing import Any, TypeVar
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import PartStore, Reply
+from molecule.engine.protocol.events import BatchOutcome
 from molecule.engine.protocol.instructions import (
     BatchWrite,
     Commit,
-    ExpandBatches,
+    ContinueWithBatches,
     Finish,
     PerformRequest,
     RunBatches,
@@ -75,11 +76,12 @@ class LongLists:
         if self._thread is not None:
             self._thread.shutdown(wait=False, cancel_futures=True)
 
-    async def run(self, item: RunBatches | ExpandBatches) -> step_calls.Outputs:
+    async def run(self, item: RunBatches | ContinueWithBatches) -> step_calls.Outputs:
         """Carry out an instruction."""
         store = self.store
-        if isinstance(item, ExpandBatches):
-            return await self._in_thread(step_calls.expand, item, store)
+        if isinstance(item, ContinueWithBatches):
+            await self._in_thread(item.work, store)
+            return BatchOutcome()
         parts = self._part_store()
         item = replace(item, context=replace(item.context, parts=parts))
 

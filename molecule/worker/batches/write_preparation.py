@@ -13,7 +13,7 @@ from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.step_calls import context_for
+from molecule.worker.batches.row_steps import context_for
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,7 +30,7 @@ from molecule.component.output_types import with_list_types, with_types
 from molecule.component.paging import perform_all
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.events import Outcome, StepRan
+from molecule.engine.protocol.events import FailedRow, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
 from molecule.model import error_text
@@ -105,7 +105,11 @@ def step_event(
     """Return the event that reports a local step, with its log lines and HTTP responses."""
     lines = tuple(line for context in instruction.contexts for line in context.lines)
     answers = tuple(answer for context in instruction.contexts for answer in context.answers)
-    return StepRan(instruction.call, at_ms, spent_us, outcomes, lines, answers)
+    rejected = [
+        FailedRow(document, failures.from_error(error).at(instruction.step.path))
+        for document, error in instruction.contexts[0].rejected or ()
+    ]
+    return StepRan(instruction.call, at_ms, spent_us, outcomes, lines, answers, tuple(rejected))
 
 
 async def perform(

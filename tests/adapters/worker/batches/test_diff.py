@@ -5,7 +5,7 @@ import json
 import pytest
 
 from molecule.component.batches import external_sort
-from molecule.worker.batches import step_calls
+from molecule.engine.batches import unpacking
 from tests.fakes.loads import Load
 
 READ = "{id: read, type: file.read, connection: files, path: rows.jsonl, format: json_lines}"
@@ -54,7 +54,7 @@ SHORT = rows_of([7, 8, 7_000], at7={"n": True})
 async def test_lists_of_any_length_give_the_changes_of_lists_in_memory(
     tmp_path, fields, monkeypatch
 ):
-    monkeypatch.delattr(step_calls, "expand")
+    monkeypatch.delattr(unpacking, "unpack")
     in_memory, in_batches = Source(tmp_path, fields), Source(tmp_path, fields)
     for rows in (LONG, EDITED, EDITED, SHORT, LONG):
         expected = await in_memory.load(rows, batches=False).outcome()

@@ -7,7 +7,7 @@ import pytest
 
 from molecule.component.batches import external_sort
 from molecule.component.batches.external_sort import ExternalSort
-from molecule.worker.batches import step_calls
+from molecule.engine.batches import unpacking
 from molecule.worker.batches.spill import Spill
 from tests.fakes.loads import Load, same_with_and_without_batches
 
@@ -93,7 +93,7 @@ JOIN = "type: join, others: side = 'b', by: key, set: {'other[]': n}"
 )
 async def test_a_long_list_gives_the_same_outcome(files, steps, error, monkeypatch):
     if not error:
-        monkeypatch.setattr(step_calls, "expand", lambda *_: ())
+        monkeypatch.delattr(unpacking, "unpack")
     tables = {"tables/sides.csv": "side,name\na,Ours\n"}
     outcome = await same_with_and_without_batches(process(*steps), files, files=tables)
     assert error in outcome.error

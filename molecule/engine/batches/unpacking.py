@@ -1,0 +1,99 @@
+"""Replace batches by ordinary documents, for the few steps that need all of theirs at once."""
+
+from itertools import groupby
+
+from molecule.component.batches.contract import LongListStep
+from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
+from molecule.engine.batches import writes
+from molecule.engine.control import streaming
+from molecule.engine.flow import step_contexts
+from molecule.engine.operations import dispatch_results
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Scope, Sequence
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, is_batch
+
+
+def needs_documents(run: Run, sequence: Sequence, node: StepNode) -> bool:
+    """Return whether the step cannot work through its input one batch at a time."""
+    if not run.facts.batches_in_blocks and not _is_batched_in_rules_8(run, sequence, node):
+        return True
+    if node.spec.per == "list" and not node.spec.by_row:
+        return not takes_whole_batches(node)
+    return (
+        pauses(node)
+        or dispatch_results.awaits_executions(node)
+        or streaming.should_stream(sequence)
+    )
+
+
+def takes_whole_batches(node: StepNode) -> bool:
+    """Return whether the step gets all batches of its list in one call."""
+    step = node.component
+    if node.spec.by_row or not (isinstance(step, LongListStep) and step.takes_long_lists):
+        return False
+    if node.kind != "operation":
+        return True
+    # These settings treat an operation's whole list as one document.
+    is_plain = node.when is None and node.output.mode is OutputMode.REPLACE
+    is_plain = is_plain and node.when_empty in (None, WhenEmpty.RUN)
+    return is_plain and not (node.undo or node.config.in_verify)
+
+
+def pauses(node: StepNode) -> bool:
+    """Return whether the documents of the step wait together."""
+    return node.spec.waits and node.kind != "operation" and node.spec.per == "document"
+
+
+def unpack(run: Run, sequence: Sequence, node: StepNode) -> bool:
+    """Load the step's input, or fail the step and return False if it does not fit in memory.
+
+    The rows that bypass a waiting step stay in their batches.
+    """
+    is_selective = pauses(node) and node.when is not None and run.facts.batches_in_blocks
+    items, size_bytes = DocumentList(), 0
+    for item in sequence.documents:
+        if not is_batch(item):
+            items.append(item)
+            continue
+        parts = (
+            _selected(run, sequence, node, item) if is_selective else [*run.lists.documents([item])]
+        )
+        items.extend(parts)
+        size_bytes += len(parts) * item.value.row_bytes
+        count = len(items) if is_selective else sequence.count
+        reason = (
+            f"where {node.type} needs them all; filter them first, or use `foreach` with `size`"
+        )
+        if failure := run.memory_failure(node, count, reason, size_bytes):
+            run.fail_step(sequence, failure)
+            return False
+    sequence.documents = items
+    return True
+
+
+def _selected(run: Run, sequence: Sequence, node: StepNode, batch: Document) -> list[Document]:
+    def bypasses(document: Document) -> bool:
+        return step_contexts.should_run(run, sequence, node, document) is False
+
+    parts: list[Document] = []
+    start = 0
+    for is_bypassing, group in groupby(run.lists.documents([batch]), bypasses):
+        documents = list(group)
+        stop = start + len(documents)
+        parts += DocumentList([batch]).between(start, stop) if is_bypassing else documents
+        start = stop
+    return parts
+
+
+def _is_batched_in_rules_8(run: Run, sequence: Sequence, node: StepNode) -> bool:
+    """Return whether a worker of rules version 8 could resume the step with batches."""
+    if node.kind == "operation" and node.spec.per != "list":
+        return writes.is_supported(run, node)
+    if any(node.paths.values()) or run.process.definition.reads_parent:
+        return False
+    if node.spec.per != "list":
+        return node.spec.by_row
+    block = sequence.parent
+    has_one_origin = not isinstance(block, Scope) or block.inputs.count == 1
+    return node.when is None and (node.spec.by_row or has_one_origin)

@@ -1,0 +1,92 @@
+"""Give a part of a long list to work that needs ordinary documents, and pack its output again.
+
+Requests and `foreach` iterations take one such window at a time, so neither memory nor checkpoints
+grow with the list. The functions that change a list must run inside `Run.with_batches`.
+"""
+
+from itertools import chain
+from typing import Final
+
+from molecule.engine.batches import progress
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Effects, Foreach, Scope, Sequence, Streamed, walk
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, count_documents, is_batch
+
+_ROWS_MAX: Final = 4_000
+_BYTES_MAX: Final = 4 * 1024 * 1024
+
+
+def is_loose(run: Run, sequence: Sequence, listed: DocumentList, allowed: int = 0) -> bool:
+    """Return True if more than `allowed` items, or else a window, should be packed into batches."""
+    facts = run.facts
+    if len(listed) - listed.packed <= (allowed or min(run.limits.batch_rows, _ROWS_MAX)):
+        return False
+    # A child execution passes its output to its parent as ordinary documents.
+    if not (facts.batches and facts.batches_in_blocks) or facts.part_of:
+        return False
+    block = sequence.parent
+    while isinstance(block, Scope):
+        block = block.sequence.parent
+    return block is None and not isinstance(sequence.parent, Streamed)
+
+
+def packed(run: Run, listed: DocumentList) -> DocumentList:
+    """Return the list with its ordinary documents and small batches in larger batches."""
+    progress.of(run)
+    kept = max(listed.packed - 1, 0)
+    result = DocumentList([*listed.items[:kept], *run.lists.collect(listed.items[kept:])])
+    result.packed = len(result)
+    return result
+
+
+def load_requests(run: Run, frame: Effects) -> None:
+    """Replace the start of an operation's current batch by its documents."""
+    current = frame.sequence.documents[frame.next]
+    size = _window_rows(run, current)
+    head, *rest = current.value.divide(current, size) if current.value.count > size else [current]
+    replace_current(frame, [*run.lists.documents([head]), *rest])
+    inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
+    progress.record_step(run, frame.node, inputs, 0, started_at_ms, done=frame.removed)
+
+
+def replace_current(frame: Effects, parts: list[Document]) -> None:
+    """Replace the current batch by its parts, and remove the finished documents from the input."""
+    items = frame.sequence.documents.items
+    frame.removed += count_documents(items[: frame.next])
+    frame.sequence.documents = DocumentList([*parts, *items[frame.next + 1 :]])
+    frame.next = 0
+
+
+def load_iterations(run: Run, block: Foreach) -> None:
+    """Load the documents of the running iterations of a `foreach`, and of the next ones."""
+    size, inputs = block.size, block.inputs
+
+    def read(number: int, count: int) -> list[Document]:
+        return list(run.lists.documents(inputs.between(number * size, (number + count) * size)))
+
+    block.loaded = {one: block.loaded.get(one) or read(one, 1) for one in block.active}
+    for first in inputs.between(block.next * size, block.next * size + 1):
+        rows = read(block.next, max(_window_rows(run, first) // size, 1))
+        for number, start in enumerate(range(0, len(rows), size), block.next):
+            block.loaded[number] = rows[start : start + size]
+    inputs.window = DocumentList(chain.from_iterable(block.loaded.values()))
+
+
+def blocks_with_batches(run: Run) -> list[Scope]:
+    """Return the blocks whose input has batches."""
+    frames = (sequence.inner for root in run.roots for sequence in walk(root))
+    return [frame for frame in frames if isinstance(frame, Scope) and frame.inputs.has_batches]
+
+
+def open_inputs(run: Run, block: Scope) -> None:
+    """Make the rows of a block's input searchable by id. Checkpoints do not hold that index."""
+    if isinstance(block, Foreach):
+        load_iterations(run, block)
+    else:
+        run.lists.index(block.inputs)
+
+
+def _window_rows(run: Run, item: Document) -> int:
+    row_bytes: int = item.value.row_bytes if is_batch(item) else 1
+    return max(min(run.limits.batch_rows, _ROWS_MAX, _BYTES_MAX // max(row_bytes, 1)), 1)

@@ -1,0 +1,1 @@
+"""Select, order and pack the documents of lists of any length, in bounded memory."""
