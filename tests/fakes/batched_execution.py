@@ -33,7 +33,7 @@ class BatchedExecution(Execution):
         self.documents = InMemoryDocuments()
         self.documents.contents = self.stored.parts
         self.batch_calls = []
-        """Every `RunBatches` and `ContinueWithBatches` so far."""
+        """Every `RunBatches` so far."""
 
     def facts(self):
         return replace(super().facts(), batches=True)
@@ -53,7 +53,7 @@ class BatchedExecution(Execution):
     def _event(self, item):
         if not isinstance(item, RunBatches | ContinueWithBatches):
             return super()._event(item)
-        self.batch_calls.append(item)
+        self.batch_calls += [item] if isinstance(item, RunBatches) else []
         outputs = result_of(self.lists.run(item))
         lines = tuple(item.context.lines) if isinstance(item, RunBatches) else ()
         return BatchesRan(item.call, self.now_ms + ANSWER_MS, 10, outputs, lines)

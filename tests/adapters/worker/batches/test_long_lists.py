@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.config import Limits
 from molecule.engine.batches import progress
 from molecule.model.encoding import load_progress
@@ -50,7 +49,7 @@ TOTAL = "{id: a, type: map, to: {id: id, total: '$mul(price, 2)', tags: tags, 'a
         (["{id: a, type: map, merge: true, to: {from: $parent.source}}"], "COMPLETED", ROWS),
         (["{id: a, type: map, to: name, output: {into: copy}}"], "COMPLETED", ROWS),
         (["{id: a, type: filter, if: '$number(price) > 5'}"], "FAILED", 0),
-        (["{id: a, type: filter, if: '$number(price) > 5', on_error: drop}"], "COMPLETED", 0),
+        (["{id: a, type: filter, if: '$number(price) > 5', on_error: drop}"], "COMPLETED", 1_293),
         (["{id: a, type: filter, if: id > 1, on_error: dead_letter}"], "COMPLETED", ROWS - 2),
         (
             [
@@ -129,14 +128,12 @@ async def test_a_result_beyond_the_size_limit_becomes_a_summary(files, batches):
     assert "document_bytes_max" in outcome.values[0]["omitted"]
 
 
-async def test_a_step_that_needs_a_long_list_in_memory_says_so(files, monkeypatch):
-    load = Load(process(READ, "{id: a, type: foreach, steps: [{id: b, type: map, to: id}]}"), files)
-    monkeypatch.setattr(
-        "molecule.worker.batches.step_calls._DOCUMENT_BYTES", MEMORY_LIMIT.bytes_max
-    )
+async def test_a_step_that_needs_a_long_list_in_memory_says_so(files):
+    limits = Limits(worker_memory_bytes_max=1_000_000)
+    load = Load(process(READ, "{id: a, type: wait, for: 1s}"), files, limits=limits)
     outcome = await load.outcome()
     assert outcome.state == "FAILED"
-    assert "foreach needs all its 1,300 documents in memory" in outcome.error
+    assert "1,300 documents do not fit in memory" in outcome.error
 
 
 def test_spilled_bytes_are_encrypted_and_their_memory_is_reused(tmp_path, monkeypatch):
