@@ -152,6 +152,8 @@ class Request:
 
     target: str
     body: Any
+    types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False, repr=False)
+    """The declared types of the fields of `body`, for a target that has types of its own."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ import pytest
 from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.target_table import TableWrite
+from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.model.naming.execution_ids import make_id
 from tests.components.builders import a_call
 from tests.connectors.sql_steps import opened, refused, step
@@ -76,10 +76,12 @@ async def test_a_batch_does_not_read_the_whole_table_and_works_on_a_view(db):
     try:
         async with opened(db.settings) as client:
             await step(client, "upsert", rows(), table="v", match="id")
-            async with client.write_transaction(a_call()) as connection:
+            given = rows_of(rows(), {})
+            async with TargetTable("t", ["id"]).transaction(client, a_call(), given) as write:
+                connection = write.writer.connection
                 scans = "SELECT seq_scan FROM pg_stat_xact_user_tables WHERE relname = 't'"
                 before = (await connection.exec_driver_sql(scans)).scalar()
-                await writing.write_rows(client, TableWrite(connection), "t", rows(), ["id"])
+                await writing.write_list(write, given)
                 assert (await connection.exec_driver_sql(scans)).scalar() == before
     finally:
         await db.run("DROP VIEW v")

@@ -5,8 +5,9 @@ import json
 
 import pytest
 
-from molecule.connectors.sql.batches.column_types import type_of
+from molecule.connectors.sql.schema.widening import OwnType
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import ExactNumber
 from tests.components.builders import performed
 from tests.connectors.sql_steps import opened, query, refused, step
@@ -117,7 +118,7 @@ async def test_ignore_drops_neither_a_match_column_nor_a_whole_row(db):
     ],
 )
 async def test_types_come_from_an_allow_list_or_from_the_values(declared, values, expected):
-    assert type_of(declared, values) == expected
+    assert OwnType.of(Column(values, declared=declared), "0").spellings == expected
 
 
 @pytest.mark.parametrize("database", ["postgres"], indirect=True)

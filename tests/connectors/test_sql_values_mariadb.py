@@ -124,7 +124,14 @@ async def test_a_timestamp_parameter_keeps_its_zone(client, run):
 async def test_an_upsert_finds_its_row_although_the_column_has_whole_seconds(client, run):
     await run("CREATE TABLE t (at datetime)")
     for _ in range(2):
-        await step(client, "upsert", {"at": "2026-03-01T11:00:00.750Z"}, table="t", match="at")
+        await step(
+            client,
+            "upsert",
+            {"at": "2026-03-01T11:00:00.750Z"},
+            table="t",
+            match="at",
+            rounding="allow",
+        )
     assert await query(client, "SELECT at FROM t") == [{"at": "2026-03-01T11:00:00"}]
 
 

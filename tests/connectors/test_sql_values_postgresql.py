@@ -209,10 +209,10 @@ async def test_a_delete_does_not_match_a_truncated_value(client, server):
     assert reply == [{"rows": 0, "repeated": False}]
 
 
-async def test_a_calculated_amount_is_rounded_to_the_declared_scale(client, server):
+async def test_a_calculated_amount_is_rounded_if_the_step_allows_it(client, server):
     await server.run("CREATE TABLE t (id int PRIMARY KEY, v numeric(10,2))")
-    await step(client, "insert", {"id": 1, "v": 19.99 * 1.19}, table="t")
-    await step(client, "upsert", [{"id": 2, "v": "1.005"}], table="t", match="id")
+    await step(client, "insert", {"id": 1, "v": 19.99 * 1.19}, table="t", rounding="allow")
+    await step(client, "upsert", [{"id": 2, "v": "1.005"}], table="t", match="id", rounding="allow")
     assert await query(client, "SELECT v FROM t ORDER BY id") == [{"v": "23.79"}, {"v": "1.01"}]
 
 

@@ -76,7 +76,7 @@ class BatchedExecution(Execution):
         perform = item.step.component.perform_rows
         result = now(perform(self.client(item), write.rows, call)) if write.rows else Reply()
         if isinstance(result, Failure):
-            return RequestFailed(item.call, at_ms, 10, result, True)
+            return RequestFailed(item.call, at_ms, 10, write.located(result), True)
         return RequestPerformed(item.call, at_ms, 10, result)
 
     def _issued(self, item):

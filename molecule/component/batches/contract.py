@@ -17,6 +17,8 @@ from molecule.model.errors import StepError
 
 NO_BATCHES: Final = "no_batches"
 """The error code with which an operation asks to be given one document at a time."""
+REFUSED_ROWS_MAX: Final = 2_000
+"""The number of refused rows after which an operation need not look for more."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +112,7 @@ class BatchOperation(Protocol):
 
     If that request fails, nothing may have been written. The engine then divides the documents
     until `perform` receives the failing one alone. An error may speed this up by giving the index
-    of the probable cause as its fact `row`.
+    of the probable cause as its fact `row`, or avoid it by listing the bad rows with `refuse_rows`.
     """
 
     @property
@@ -130,6 +132,22 @@ class BatchOperation(Protocol):
 def blame_row(error: StepError, row: int | None) -> None:
     """Give an error the index of the row that caused it, or None if that is unknown."""
     error.facts = {**error.facts, "row": row}
+
+
+def refuse_rows(errors: Mapping[int, StepError]) -> StepError:
+    """Return the error of a request that wrote nothing, because these rows fail if sent alone."""
+    row = min(errors)
+    first = errors[row]
+    facts = {**first.facts, "row": row, "refused": dict(errors)}
+    return StepError(
+        first.message, error_class=first.error_class, error_code=first.error_code, **facts
+    )
+
+
+def refused_rows(error: StepError) -> Mapping[int, StepError]:
+    """Return the errors that `refuse_rows` was given, or none for any other error."""
+    refused = error.facts.get("refused")
+    return refused if isinstance(refused, dict) else {}
 
 
 def refuse_batches(reason: str) -> StepError:

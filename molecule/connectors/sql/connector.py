@@ -28,7 +28,6 @@ from molecule.connectors.sql.dialects.base import (
     ColumnType,
     Dialect,
     ServerSettings,
-    check_columns,
     transient_error,
 )
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
@@ -417,18 +416,6 @@ class Sql:
         if not columns:
             raise StepError(f"table {table} does not exist", error_class=ErrorClass.PERMANENT)
         return columns
-
-    def convert_row(
-        self, columns: Mapping[str, ColumnType], values: Mapping[str, Any]
-    ) -> dict[str, Any]:
-        """Convert `values` to the types of their columns.
-
-        Raises a data error that names the offending field.
-        """
-        check_columns(values, columns)
-        return {
-            name: self.dialect.value(name, value, columns[name]) for name, value in values.items()
-        }
 
     @asynccontextmanager
     async def _connection(self) -> AsyncIterator["AsyncConnection"]:

@@ -5,8 +5,11 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches import effect_ledger, writing
+from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.rows import EXACTLY_ONCE, MatchedRow
+from molecule.connectors.sql.dialects.base import check_table_name
+from molecule.connectors.sql.row_source import RowSource
+from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
@@ -55,32 +58,31 @@ class SqlDelete:
     writes_batches = True
 
     def __init__(self, config: Config) -> None:
-        self._row = MatchedRow(config)
+        # A key must find the row that a write with `rounding: allow` has stored for it.
+        self._target = TargetTable(check_table_name(config.text("table")), may_round=True)
+        self._source = RowSource(config)
         self._exactly_once = config.boolean("exactly_once")
+        self._action = writing.BatchAction(self._target, self._exactly_once, deletes=True)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the values of the `match` columns."""
-        key = self._row.match_values(document, context)
-        return Request(f"delete {self._row.describe(key)}", key)
+        key, types = self._source.key(document, context)
+        return Request(f"delete {self._target.name} {self._source.describe(key)}", key, types=types)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of deleted rows, or 0 if the effect key was already claimed."""
-        async with client.write_transaction(call) as connection:
+        keys = rows_of(request.body, request.types)
+        async with self._target.transaction(client, call, keys) as write:
+            connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
-            key = client.convert_row(
-                await client.columns(connection, self._row.table), request.body
-            )
-            rows = await writing.delete_row(connection, self._row.table, key)
+            rows = await write.writer.delete_row(write.fit_row(request.body, request.types))
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
 
-    def prepare_rows(self, rows: Rows, context: StepContext) -> None:
-        """Have each document prepared by `prepare`."""
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the keys of a batch of documents."""
+        return self._source.keys_of_batch(rows, context)
 
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Delete the rows of several documents in one transaction."""
-        async with writing.batch_transaction(
-            client, rows, call, table=self._row.table, exactly_once=self._exactly_once
-        ) as (write, new):
-            await writing.delete_rows(client, write.connection, self._row.table, new)
-        return Reply()
+        return await self._action.perform(client, rows, call)

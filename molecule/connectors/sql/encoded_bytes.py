@@ -4,10 +4,14 @@ Without this, `values: {photo: photo}` would store the base64 text in a binary c
 """
 
 import base64
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import orjson
+
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import BINARY, FieldTypes, is_binary
 
 
 class EncodedBytes(str):
@@ -18,10 +22,42 @@ class EncodedBytes(str):
 
 def mark_bytes(result: Any, source: Any) -> Any:
     """Return an expression's `result`, marking the strings that stand for bytes in `source`."""
-    if not _may_have_bytes(source):
+    if not _is_not_json(source):
         return result
     encoded = {base64.b64encode(each).decode() for each in _find_bytes(source)}
     return _mark(result, encoded) if encoded else result
+
+
+def marked_row(row: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
+    """Return a row in which the strings of binary fields are marked."""
+    if not any(map(is_binary, types.values())):
+        return row
+    return {name: _marked(value, types.get(name, "")) for name, value in row.items()}
+
+
+def marked_column(column: Column) -> Column:
+    """Return a column in which the strings of a binary type are marked."""
+    if not any(map(is_binary, set(column.mixed or (column.declared,)))):
+        return column
+    return Column(list(map(_marked, column.values, column.value_types())))
+
+
+def binary_types(rows: Any) -> FieldTypes:
+    """Return the types of the marked fields of a row or list of rows, which a checkpoint keeps."""
+    objects = (row for row in (rows if isinstance(rows, list) else [rows]) if isinstance(row, dict))
+    cells = [cell for row in objects for cell in row.items()]
+    plain = {name for name, value in cells if type(value) is str}
+    return {at: BINARY for at, value in cells if type(value) is EncodedBytes and at not in plain}
+
+
+def may_have_bytes(rows: Rows) -> bool:
+    """Return whether `mark_bytes` may find bytes in any of the rows."""
+    columns = [rows.whole] if rows.whole is not None else rows.fields().values()
+    return any(one.kind is Kind.ANY and b'"$bytes"' in one.json for one in columns)
+
+
+def _marked(value: Any, declared: str) -> Any:
+    return EncodedBytes(value) if type(value) is str and is_binary(declared) else value
 
 
 def restore_bytes(value: Any) -> Any:
@@ -29,7 +65,7 @@ def restore_bytes(value: Any) -> Any:
     return base64.b64decode(value) if isinstance(value, EncodedBytes) else value
 
 
-def _may_have_bytes(value: Any) -> bool:
+def _is_not_json(value: Any) -> bool:
     """Probe with `orjson`, which rejects bytes and is much faster than walking a large value."""
     try:
         orjson.dumps(value)

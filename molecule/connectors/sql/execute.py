@@ -5,7 +5,9 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches import effect_ledger, writing
+from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.encoded_bytes import binary_types, marked_row
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Document
@@ -62,31 +64,33 @@ class SqlExecute:
     def __init__(self, config: Config) -> None:
         self._statement = Statement(config)
         self._exactly_once = config.boolean("exactly_once")
+        self._action = writing.BatchAction(
+            TargetTable(), self._exactly_once, statement=self._statement
+        )
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the statement's parameter values."""
-        return Request(self._statement.summary, self._statement.values(document, context))
+        values = self._statement.values(document, context)
+        return Request(self._statement.summary, values, types=binary_types(values))
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of changed rows, or 0 if the effect key was already claimed."""
         client.dialect.check_statement(self._statement.source)
-        async with client.write_transaction(call) as connection:
+        values = marked_row(request.body, request.types)
+        async with self._action.table.transaction(client, call, rows_of(values, {})) as write:
+            connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
-            result = await client.dialect.run_statement(connection, self._statement, request.body)
+            result = await client.dialect.run_statement(connection, self._statement, values)
             rows = max(result.rowcount, 0)
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
 
-    def prepare_rows(self, rows: Rows, context: StepContext) -> None:
-        """Have each document prepared by `prepare`."""
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the parameter values of a batch of documents."""
+        return self._statement.values_of_batch(rows, context)
 
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Run the statement for several documents in one transaction."""
         client.dialect.check_statement(self._statement.source)
-        async with writing.batch_transaction(
-            client, rows, call, table="", exactly_once=self._exactly_once
-        ) as (write, new):
-            for values in new.values():
-                await client.dialect.run_statement(write.connection, self._statement, values)
-        return Reply()
+        return await self._action.perform(client, rows, call)

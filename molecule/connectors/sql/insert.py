@@ -9,15 +9,18 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.batches import effect_ledger, target_table, writing
-from molecule.connectors.sql.batches.tables import declared_types, table_rows, without_fields
+from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_columns, check_identifier
-from molecule.connectors.sql.encoded_bytes import mark_bytes
-from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
-from molecule.expression.expression import NOTHING
+from molecule.connectors.sql.dialects.base import (
+    check_column_name,
+)
+from molecule.connectors.sql.row_source import RowSource
+from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import FieldTypes
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -78,74 +81,49 @@ class SqlInsert:
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
-        self._target = target_table.TargetTable(config)
-        self._table = self._target.name
-        self.uses_declared_types = self._target.may_change
+        self._target = TargetTable.of(config)
         self._returning = tuple(
-            check_identifier(name, "returning") for name in config.texts("returning")
+            check_column_name(name, "returning")
+            for name in dict.fromkeys(config.texts("returning"))
         )
-        self._rows_expression = None
-        self._values = None
-        if config.has("values") and config.is_one_expression("values"):
-            self._rows_expression = config.expression("values")
-        elif config.has("values"):
-            self._values = config.expressions("values")
+        self._source = RowSource(config, has_match=False)
         self._exactly_once = config.boolean("exactly_once")
+        self._action = writing.BatchAction(self._target, self._exactly_once)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         self.writes_batches = not self._returning
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""
-        value = document.value
-        if self._rows_expression is not None:
-            value = mark_bytes(self._rows_expression.value(document, context.names), value)
-        elif self._values is not None:
-            value = mark_bytes(self._values.values(document, context.names), value)
-        if isinstance(value, list):
-            rows = [as_row(row) for row in value]
-            return Request(f"insert {self._table}: {len(rows)} rows", rows)
-        return Request(f"insert {self._table}", as_row(None if value is NOTHING else value))
+        rows, types = self._source.rows(document, context)
+        count = f": {len(rows)} rows" if isinstance(rows, list) else ""
+        return Request(f"insert {self._target.name}{count}", rows, types=types)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Insert the rows and return the `returning` columns, or else the row count."""
-        is_list = isinstance(request.body, list)
-        input_rows: list[dict[str, Any]] = request.body if is_list else [request.body]
-        async with self._target.transaction(client, call, input_rows) as write:
-            connection = write.connection
+        rows = rows_of(request.body, request.types)
+        result: Any = {"rows": len(rows), "repeated": False}
+        async with self._target.transaction(client, call, rows) as write:
+            connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 return await self._reply_for_repeat(client, connection, call)
-            if not self._returning:
-                count = len(input_rows)
-                await writing.write_rows(client, write, self._table, input_rows)
-                return Reply(({"rows": count, "repeated": False},), write.detail(f"{count} rows"))
-            declared = await client.columns(connection, self._table)
-            check_columns(self._returning, declared)
-            if write.ignored:
-                input_rows = without_fields(Rows.of_values(input_rows), write.ignored).values()
-            rows = [client.convert_row(declared, row) for row in input_rows]
-            filled = await self._insert_returning(client, connection, rows)
-            result = filled if is_list else filled[0]
-            if self._exactly_once:
+            if self._returning:
+                filled = await self._insert_returning(write, rows.values(), request.types)
+                result = filled if isinstance(request.body, list) else filled[0]
+            else:
+                await writing.write_list(write, rows)
+            if self._returning and self._exactly_once:
                 await stored_results.store_result(
                     client.dialect, connection, call.effect_key, result
                 )
         return Reply((result,), write.detail(f"{len(rows)} rows"))
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
-        """Return the rows that a batch of documents writes."""
-        return None if self._rows_expression else table_rows(rows, self._values, context)
-
-    def declared_types(self, rows: Rows) -> dict[str, str]:
-        """Return the source's type of each column that is written as it was read."""
-        return {} if self._rows_expression else declared_types(rows, self._values)
+        """Return the rows of a batch of documents."""
+        return self._source.rows_of_batch(rows, context)
 
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Insert the rows of several documents in one transaction."""
-        async with writing.batch_transaction(
-            client, rows, call, table=self._target, exactly_once=self._exactly_once
-        ) as (write, new):
-            await writing.write_rows(client, write, self._table, new)
-        return Reply(detail=write.detail())
+        return await self._action.perform(client, rows, call)
 
     async def _reply_for_repeat(
         self, client: Sql, connection: "AsyncConnection", call: CallContext
@@ -158,15 +136,14 @@ class SqlInsert:
         )
 
     async def _insert_returning(
-        self, client: Sql, connection: "AsyncConnection", rows: Sequence[Mapping[str, Any]]
+        self, write: TableWrite, rows: Sequence[Mapping[str, Any]], types: FieldTypes
     ) -> list[dict[str, Any]]:
         """Insert one row per statement, because multi-row results have no guaranteed order."""
-        results = []
-        for row in rows:
-            target = table_clause(self._table, {*row, *self._returning})
-            wanted = [target.c[name] for name in self._returning]
-            filled = await client.dialect.insert_row(connection, target, row, wanted)
-            results.append(
-                {name: client.dialect.document_value(filled[name]) for name in self._returning}
-            )
+        results, dialect, columns = [], write.writer.dialect, write.columns_of(self._returning)
+        for row in [write.fit_row(row, types) for row in rows]:
+            target = table_clause(self._target.name, {*row, *columns})
+            wanted = [target.c[name] for name in columns]
+            filled = await dialect.insert_row(write.writer.connection, target, row, wanted)
+            values = (dialect.document_value(filled[name]) for name in columns)
+            results.append(dict(zip(self._returning, values, strict=True)))
         return results

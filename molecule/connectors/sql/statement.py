@@ -6,11 +6,19 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from molecule.component.batches.mapping import map_rows
+from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
-from molecule.connectors.sql.encoded_bytes import mark_bytes
+from molecule.connectors.sql.encoded_bytes import (
+    mark_bytes,
+    marked_column,
+    marked_row,
+    may_have_bytes,
+)
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
 
 _QUOTED: Final = re.compile(
@@ -119,6 +127,16 @@ class Statement:
         """Return the value of each placeholder."""
         return parameter_values(self._parameters, document, context)
 
+    def values_of_batch(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the values for each row, or None if `values` must check each document."""
+        if may_have_bytes(rows):
+            return None
+        outcome = map_rows(self._parameters, rows, context.names)
+        if outcome.errors or outcome.rows.names != tuple(self._parameters.items):
+            return None
+        columns = outcome.rows.fields()
+        return rows.with_columns({name: marked_column(one) for name, one in columns.items()})
+
 
 def parameter_values(
     parameters: Expressions, document: Document, context: StepContext
@@ -129,7 +147,8 @@ def parameter_values(
         if name not in evaluated:
             field = f"parameters.{name}"
             raise data_error(f"{field}: the expression returned no value", field=field)
-    return dict(mark_bytes(evaluated, document.value))
+    types = mapped_types(parameters, document, evaluated, context.names) if document.types else {}
+    return dict(marked_row(mark_bytes(evaluated, document.value), types))
 
 
 def without_terminator(sql: str) -> str:

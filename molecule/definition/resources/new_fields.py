@@ -67,6 +67,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.insert", "new_columns"): 8,
     ("sql.upsert", "create"): 8,
     ("sql.upsert", "new_columns"): 8,
+    ("sql.insert", "rounding"): 9,
+    ("sql.upsert", "rounding"): 9,
     ("wait", "for_ms"): 8,
 }
 """The rules version that added each field, by patterns of its owner and its path in the owner.

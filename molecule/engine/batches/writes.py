@@ -78,9 +78,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
         count = span = 1
     else:
         count = span = _count_plain(run, frame, min(limit, _PLAIN_ROWS_MAX))
-    # Only a batch has its source's column types, so even one row is first sent as a batch.
-    is_typed = is_batch(first) and getattr(frame.node.component, "uses_declared_types", False)
-    if count == 1 and not (is_typed and not state.suspects and state.size > 1):
+    if count == 1:
         return None
     state.span = span
     return Request(f"{frame.node.type}: {count} documents in one transaction", {"documents": count})

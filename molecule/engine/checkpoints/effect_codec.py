@@ -17,6 +17,7 @@ from molecule.engine.state.frames import Batching, Effects, Pages, Sequence
 from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
+from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -63,6 +64,8 @@ def encode(
     if frame.node.effect is Effect.ONCE and frame.request is not None and frame.key:
         tree["key"] = frame.key
         tree["request"] = block(block_of(encode_request(frame.request)))
+        if frame.request is not None and frame.request.types:
+            tree["types"] = nest(frame.request.types)
         if frame.is_known_not_done:
             tree["known"] = True
     return tree
@@ -98,7 +101,7 @@ def restore(
         frame.batching = Batching(span=int(has_intent))
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
-        frame.request = request(tree["request"])
+        frame.request = replace(request(tree["request"]), types=unnest(tree.get("types", "")))
         frame.is_known_not_done = tree.get("known", False)
     return frame
 

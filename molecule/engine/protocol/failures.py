@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.component.batches.contract import refused_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.errors import StepError
@@ -48,6 +49,8 @@ class Failure:
     row: int | None = field(default=None, compare=False)
     """For a write of several documents, the index of the one that probably caused the error."""
     details: error_details.Details | None = field(default=None, compare=False)
+    refused: Mapping[int, "Failure"] | None = field(default=None, compare=False, repr=False)
+    """For a write of several documents, the own failure of each that is known to fail, by index."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", escape_invalid(self.message))
@@ -108,8 +111,17 @@ def from_error(error: StepError) -> Failure:
     row = error.facts.get("row")
     row = row if isinstance(row, int) else None
     details = error_details.from_facts(error.facts)
+    refused = {index: from_error(one) for index, one in refused_rows(error).items()} or None
     return Failure(
-        error.error_class, error.error_code, error.message, step, after_ms, response, row, details
+        error.error_class,
+        error.error_code,
+        error.message,
+        step,
+        after_ms,
+        response,
+        row,
+        details,
+        refused,
     )
 
 

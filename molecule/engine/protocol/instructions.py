@@ -243,6 +243,8 @@ class BatchWrite:
     context: StepContext
     scope: str
     key_suffix: str
+    refused: frozenset[int] = frozenset()
+    """The indexes of the documents that are left out, because the target has refused them."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -282,6 +282,4 @@ async def _perform(
     if not write.rows:
         return Reply()
     result = await component_calls.perform(item, client, call, write.rows)
-    if isinstance(result, Failure) and not write.is_complete:
-        return replace(result, row=None)
-    return result
+    return write.located(result) if isinstance(result, Failure) else result

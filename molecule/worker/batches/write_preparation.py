@@ -1,14 +1,16 @@
 """Prepare the documents of a request that writes several, and compute their effect keys."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import compress
 
-from molecule.component.batches.contract import refuse_batches
+from molecule.component.batches.contract import refuse_batches, refuse_rows
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.contract import RowKeys
 from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite
 from molecule.model.document import Document, is_batch
-from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -22,24 +24,43 @@ class PreparedWrite:
 
     rows: Rows
     keys: RowKeys
-    is_complete: bool
-    """Whether no document was left out, so that an index into `rows` is also the engine's."""
+    indexes: Sequence[int]
+    """The index of each row among the documents of the request."""
+
+    def located(self, failure: Failure) -> Failure:
+        """Return a failure of these rows with the indexes of their documents."""
+        indexes, row = self.indexes, failure.row
+        refused = {indexes[at]: one for at, one in (failure.refused or {}).items()}
+        row = indexes[row] if row is not None and row < len(indexes) else None
+        return replace(failure, row=row, refused=refused or None)
 
 
 def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWrite:
-    """Prepare the write. Raises `StepError`, with the fact `row` if a document is the cause."""
+    """Prepare the write. Raises `StepError`, which lists the documents that are the cause."""
     first = write.documents[0]
     rows = store.load(first) if is_batch(first) else Rows.of_documents(write.documents)
-    if step.when is None and step.effect_key is None and rows.own is None:
-        prepared = step.component.prepare_rows(rows, context_for(write.context, rows.properties))
-        if prepared is not None:
-            return PreparedWrite(prepared, _generated_keys(write, rows), is_complete=True)
-    each = _prepare_each(step, write, rows.documents())
-    if getattr(step.component, "uses_declared_types", False):
-        declared = step.component.declared_types(rows)
-        for name, column in (each.rows.columns or {}).items():
-            column.declared = declared.get(name, "")
-    return each
+    context = context_for(write.context, rows.properties)
+    indexes: Sequence[int] = range(len(rows))
+    if write.refused:
+        indexes = [index for index in indexes if index not in write.refused]
+        rows = rows.take(indexes)
+    if step.when is not None and rows:
+        wanted = step.when.condition_over(rows, rows.properties, context.names)
+        if wanted.errors:
+            raise refuse_rows({indexes[at]: error for at, error in wanted.errors.items()})
+        rows, indexes = rows.where(wanted.values), list(compress(indexes, wanted.values))
+    prepared = step.component.prepare_rows(rows, context) if rows else rows
+    errors: dict[int, StepError] = {}
+    if prepared is None:
+        prepared, errors = _prepare_each(step, write, rows.documents())
+    if step.effect_key is None or not rows:
+        keys = _generated_keys(write, rows)
+    else:
+        own_keys, key_errors = keys_and_errors(step.effect_key, rows, context.names)
+        keys, errors = RowKeys(write.scope, list(map(EffectKey, own_keys))), key_errors | errors
+    if errors:
+        raise refuse_rows({indexes[at]: error for at, error in errors.items()})
+    return PreparedWrite(prepared, keys, indexes)
 
 
 def _generated_keys(write: BatchWrite, rows: Rows) -> RowKeys:
@@ -56,22 +77,20 @@ def _key(write: BatchWrite, document_id: str) -> EffectKey:
 
 def _prepare_each(
     step: StepNode, write: BatchWrite, documents: Sequence[Document]
-) -> PreparedWrite:
-    bodies, keys = [], []
+) -> tuple[Rows, dict[int, StepError]]:
+    requests, errors = [], {}
     context, properties = write.context, None
     for index, document in enumerate(documents):
         if document.properties != properties:
             properties = document.properties
             context = context_for(write.context, properties)
         try:
-            if step.when is not None and not step.when.is_true(document, context.names):
-                continue
-            bodies.append(step.component.prepare(document, context).body)
-            own_key = step.effect_key.text(document, context.names) if step.effect_key else ""
+            request = step.component.prepare(document, context)
         except StepError as error:
-            raise StepError(error.message, error_class=ErrorClass.DATA, row=index) from None
-        if isinstance(bodies[-1], list):
+            errors[index] = error.with_traceback(None)
+            continue
+        if isinstance(request.body, list):
             raise refuse_batches("each document is a list of rows already")
-        keys.append(EffectKey(own_key) or _key(write, document.id))
-    is_complete = len(bodies) == len(documents)
-    return PreparedWrite(Rows.of_values(bodies), RowKeys(write.scope, keys), is_complete)
+        requests.append(request)
+    bodies, types = [one.body for one in requests], [one.types for one in requests]
+    return Rows(len(requests)).with_typed_values(bodies, types), errors

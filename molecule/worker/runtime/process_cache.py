@@ -10,7 +10,7 @@ import hashlib
 from collections import OrderedDict
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 import structlog
@@ -78,6 +78,9 @@ class OpenedProcess:
 
     def redact_failure(self, step: StepNode, failure: Failure) -> Failure:
         """Return the failure of a step's request without any known secret."""
+        if failure.refused:
+            refused = {at: self.redact_failure(step, one) for at, one in failure.refused.items()}
+            failure = replace(failure, refused=refused)
         failure = self.credentials.redactor.failure(failure)
         for redactor in self.redactors_of(step):
             failure = redactor.failure(failure)

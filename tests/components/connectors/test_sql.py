@@ -211,7 +211,8 @@ async def test_a_time_out_while_waiting_for_the_lock_is_definite(path: Path) -> 
         ({"note": {"a": 1}}, "note: an object cannot be stored"),
         ({"colour": "red"}, "colour: the table has no such column"),
         ({"flight": None}, "flight: this match column has no value"),
-        ({'x"; DROP TABLE late; --': 1}, "is not a valid column name"),
+        ({'x"; DROP TABLE late; --': 1}, "the table has no such column"),
+        ({"": 1}, "is not a valid column name"),
     ],
 )
 async def test_a_value_that_does_not_fit_is_a_data_error_that_names_the_field(

@@ -3,119 +3,257 @@
 `ON DUPLICATE KEY UPDATE` would need a unique constraint, and would also react to other ones.
 """
 
-# ruff: noqa: S608  # The statements contain only validated identifiers.
+# ruff: noqa: S608  # The statements contain only quoted names.
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain, islice
+from typing import Any, Final
 
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
+from molecule.connectors.sql.batches import row_statements, tables
+from molecule.connectors.sql.batches.row_statements import Attempts
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter, named_precision
+from molecule.connectors.sql.dialects.base import split_table_name
+from molecule.connectors.sql.dialects.value_conversion import modifiers
+from molecule.connectors.sql.schema import precision
+from molecule.connectors.sql.schema.precision import Precision
+from molecule.connectors.sql.statement import Statement
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
-
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection
+from molecule.model.errors import StepError
 
 _STAGE: Final = "`molecule staged rows`"
-_PLACE: Final = "`its place`"
+_PLACE: Final = "`molecule row number`"
 _STAGED_ROWS_MIN: Final = 16
 _VALUES_MAX: Final = 20_000
-"""The values per statement. The driver escapes them on the event loop."""
+"""The values that are escaped at a time, which happens on the event loop."""
+_STATEMENT_LENGTH_MAX: Final = 250_000
 _ROUNDING_TYPES: Final = ("decimal", "float", "double")
 _INTEGER_TYPES: Final = ("tinyint", "smallint", "mediumint", "int", "bigint")
 _TEXT_TYPES: Final = ("char", "varchar", "tinytext", "text", "mediumtext", "longtext", "enum")
+_ENGINES: Final = """
+    SELECT DISTINCT e.transactions FROM information_schema.tables t
+    LEFT JOIN information_schema.engines e ON e.engine = t.engine WHERE
+"""
+_THE_TABLE: Final = "t.table_schema = coalesce(%s, database()) AND t.table_name = %s"
+_MENTIONED_TABLES: Final = """
+    (t.table_schema = database() OR instr(%s, lower(t.table_schema)))
+    AND instr(%s, lower(t.table_name))
+"""
 
 
-async def write(
-    dialect: Mysql,
-    connection: "AsyncConnection",
-    table: str,
-    match: Sequence[str],
-    rows: Rows,
-    *,
-    declared: Mapping[str, str],
-) -> bool:
-    """Upsert rows with the same columns, or insert them if `match` is empty.
+class MysqlWriter(TableWriter):
+    """The `TableWriter` for MariaDB and MySQL."""
 
-    Returns False, with nothing written, if the rows must be upserted one at a time.
-    """
-    from sqlalchemy import exc
+    def precision_of(self, declared: str) -> Precision | None:
+        """Return the limit of a type. A FLOAT has 32 bits, and times default to whole seconds."""
+        kind, (size, scale) = declared.partition("(")[0].partition(" ")[0], modifiers(declared)
+        if kind in ("float", "double") and scale is not None:
+            return precision.decimal(declared, scale, size)
+        if kind == "float":
+            return precision.floating(declared, is_single=True)
+        if "time" in kind:
+            return precision.time(declared, size or 0, has_date=kind != "time")
+        return named_precision(declared)
 
-    is_rounded = any(declared[name].startswith(_ROUNDING_TYPES) for name in match)
-    if match and (len(rows) < _STAGED_ROWS_MIN or is_rounded):
-        return False
-    names, target = rows.names or (), tables.quoted(connection, table)
-    converted = await tables.converted_rows(dialect, rows, declared, _is_ready)
-    if not match:
-        await _insert(connection, target, names, converted)
-        return True
-    try:
-        if not await _stage(connection, target, match, names, converted):
-            return False
-    except exc.DBAPIError as failure:
-        # The user may lack the right to create temporary tables, or a trigger may fix a value.
-        error_class = dialect.classify_error(failure, committing=False).error_class
-        if error_class not in (ErrorClass.DATA, ErrorClass.PERMANENT):
+    def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
+        """Return the function that converts a column's values, if they need one."""
+        ready = {Kind.INTEGER: _INTEGER_TYPES, Kind.TEXT: _TEXT_TYPES}.get(column.kind, ())
+        return None if self.columns[name].startswith(ready) else super().converter(name, column)
+
+    async def can_roll_back(self, statement: Statement | None = None) -> bool:
+        """Return whether the table, or each one that a statement mentions, has transactions."""
+        condition, values = _THE_TABLE, split_table_name(self.table)
+        if statement is not None:
+            condition, values = _MENTIONED_TABLES, (statement.source.lower(),) * 2
+        result = await self.connection.exec_driver_sql(_ENGINES + condition, values)
+        return list(result.scalars()) == ["YES"]
+
+    async def write(self, rows: TableRows, match: Sequence[str]) -> None:
+        """Upsert converted rows, or insert them if `match` is empty."""
+        if not match:
+            await self._insert_into(self._target, rows)
+            return
+        generations = await tables.computed(rows.count, lambda: _generations(rows, match))
+        is_rounded = any(self.columns[name].startswith(_ROUNDING_TYPES) for name in match)
+        while generations and not is_rounded and len(generations[0]) >= _STAGED_ROWS_MIN:
+            if not await self._merge(rows.take(generations[0]), match):
+                break
+            del generations[0]
+        rest = rows.take(sorted(chain.from_iterable(generations)))
+        await self._run_all(row_statements.writes(self, rest, match, "%s"))
+
+    async def delete(self, keys: TableRows) -> None:
+        """Delete the rows that equal one of the converted `keys` in all of its columns."""
+        await self._run_all(row_statements.deletes(self, keys, "%s"))
+
+    async def execute(self, statement: Statement, rows: Rows) -> None:
+        """Run a statement for each row of parameters, and raise an error with all refused ones."""
+        from sqlalchemy import exc
+
+        refused: Refusals = {}
+        for index, values in enumerate(await tables.computed(len(rows), rows.values)):
+            try:
+                await self.dialect.run_statement(self.connection, statement, values)
+            except exc.DBAPIError as failure:
+                refused[index] = self._data_error(failure)
+            except StepError as error:
+                # The statement may have run with a misread value, which later rows would see.
+                refused[index] = error
+                break
+            if len(refused) >= REFUSED_ROWS_MAX:
+                break
+        if refused:
+            raise refuse_rows(refused)
+
+    async def find_refused_writes(
+        self, rows: TableRows, match: Sequence[str], _cause: StepError, /
+    ) -> Refusals:
+        """Return the rows for which `write` fails."""
+        return await self._run(row_statements.writes(self, rows, match, "%s"), REFUSED_ROWS_MAX)
+
+    async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
+        """Return the keys for which `delete` fails."""
+        return await self._run(row_statements.deletes(self, keys, "%s", 1), REFUSED_ROWS_MAX)
+
+    @property
+    def _target(self) -> str:
+        return tables.quoted_table(self.connection, self.table)
+
+    async def _run_all(self, rows: Iterable[Attempts]) -> None:
+        for error in (await self._run(rows, 1)).values():
+            raise error
+
+    async def _run(self, rows: Iterable[Attempts], refused_max: int) -> Refusals:
+        """Run each row's statements. A data error undoes only its own statement."""
+        import aiomysql
+
+        driver, refused = await self.driver(), Refusals()
+        for index, attempts in enumerate(rows):
+            try:
+                for sql, values in attempts:
+                    if await self._query(driver, sql % tuple(map(driver.escape, values))):
+                        break
+            except aiomysql.Error as failure:
+                refused[index] = self._data_error(failure)
+                if len(refused) >= refused_max:
+                    break
+        return refused
+
+    async def _query(self, driver: Any, sql: str) -> int:
+        """Run a statement without SQLAlchemy's overhead, and return the number of matched rows."""
+        try:
+            return int(await driver.query(sql))
+        except BaseException as failure:
+            is_broken = driver.closed or not isinstance(failure, Exception)
+            if is_broken or self.dialect.is_read_only_error(failure):
+                await self.connection.invalidate()
             raise
-        return False
-    same = " AND ".join(f"kept.`{name}` = given.`{name}`" for name in match)
-    rest = [name for name in names if name not in match] or names
-    await connection.exec_driver_sql(
-        f"UPDATE {_STAGE} AS given STRAIGHT_JOIN {target} AS kept ON {same} "
-        f"SET {', '.join(f'kept.`{name}` = given.`{name}`' for name in rest)}"
-    )
-    await connection.exec_driver_sql(
-        f"INSERT INTO {target} ({tables.quoted(connection, *names)}) "
-        f"SELECT {', '.join(f'given.`{name}`' for name in names)} FROM {_STAGE} AS given "
-        f"LEFT JOIN {target} AS kept ON {same} WHERE kept.`{match[0]}` IS NULL ORDER BY {_PLACE}"
-    )
-    return True
+
+    def _data_error(self, failure: Exception) -> StepError:
+        """Classify a failure that concerns only its row, and raise any other."""
+        error = self.dialect.classify_error(failure, committing=False)
+        if error.error_class is not ErrorClass.DATA:
+            raise failure
+        return error
+
+    async def _merge(self, rows: TableRows, match: Sequence[str]) -> bool:
+        """Upsert rows through the temporary table, or return False with nothing written."""
+        from sqlalchemy import exc
+
+        flags = {name: f"molecule has {number}" for number, name in enumerate(rows.present)}
+        try:
+            if not await self._stage(rows, match, flags):
+                return False
+        except exc.DBAPIError as failure:
+            # The user may lack the right to create temporary tables, or a trigger may fix a value.
+            error_class = self.dialect.classify_error(failure, committing=False).error_class
+            if error_class not in (ErrorClass.DATA, ErrorClass.PERMANENT):
+                raise
+            return False
+        run, target = self.connection.exec_driver_sql, self._target
+        names = {name: tables.quoted(self.connection, name) for name in rows.columns}
+        given = {name: f"given.{column}" for name, column in names.items()}
+        given |= {
+            name: f"IF(given.`{flag}`, {given[name]}, kept.{names[name]})"
+            for name, flag in flags.items()
+        }
+        same = " AND ".join(f"kept.{names[name]} = {given[name]}" for name in match)
+        rest = [name for name in names if name not in match] or names
+        await run(
+            f"UPDATE {_STAGE} AS given STRAIGHT_JOIN {target} AS kept ON {same} "
+            f"SET {', '.join(f'kept.{names[name]} = {given[name]}' for name in rest)}"
+        )
+        missing = (
+            f"FROM {_STAGE} AS given LEFT JOIN {target} AS kept ON {same} "
+            f"WHERE kept.{names[match[0]]} IS NULL ORDER BY {_PLACE}"
+        )
+        if flags:  # Only VALUES can ask for a column's default.
+            indexes = (await run(f"SELECT {_PLACE} {missing}")).scalars().all()
+            await self._insert_into(target, rows.take(indexes))
+        else:
+            columns, values = ", ".join(names.values()), ", ".join(given.values())
+            await run(f"INSERT INTO {target} ({columns}) SELECT {values} {missing}")
+        return True
+
+    async def _stage(self, rows: TableRows, match: Sequence[str], flags: dict[str, str]) -> bool:
+        """Fill the temporary table, and return whether all keys differ in their collation."""
+        connection, run = self.connection, self.connection.exec_driver_sql
+        # The table outlives its transaction. Neither statement commits the transaction.
+        if connection.info.pop(_STAGE, False):
+            await run(f"DROP TEMPORARY TABLE {_STAGE}")
+        await run(
+            f"CREATE TEMPORARY TABLE {_STAGE} ({_PLACE} INT NOT NULL DEFAULT 0 PRIMARY KEY"
+            f"{''.join(f', `{flag}` BOOLEAN' for flag in flags.values())}) ENGINE = InnoDB "
+            f"SELECT {tables.quoted(connection, *rows.columns)} "
+            f"FROM (SELECT 1 AS `one row`) AS `any row` LEFT JOIN {self._target} ON false LIMIT 0"
+        )
+        connection.info[_STAGE] = True
+        columns = {flag: Column(rows.present[name]) for name, flag in flags.items()}
+        columns[_PLACE.strip("`")] = Column(list(range(rows.count)))
+        await self._insert_into(_STAGE, TableRows(rows.count, {**rows.columns, **columns}))
+        keys = await run(
+            f"SELECT count(DISTINCT {tables.quoted(connection, *match)}) FROM {_STAGE}"
+        )
+        return bool(keys.scalar() == rows.count)
+
+    async def _insert_into(self, target: str, rows: TableRows) -> None:
+        escape = (await self.driver()).escape
+        head = f"INSERT INTO {target} ({tables.quoted(self.connection, *rows.columns)}) VALUES "
+
+        def literals(name: str) -> Iterable[str]:
+            escaped = map(escape, rows.columns[name].values)
+            if name not in rows.present:
+                return escaped
+            pairs = zip(escaped, rows.present[name], strict=True)
+            return (literal if is_present else "DEFAULT" for literal, is_present in pairs)
+
+        lines = map(",".join, zip(*map(literals, rows.columns), strict=True))
+        while True:
+            some, length = [], 0
+            for line in islice(lines, _VALUES_MAX // max(len(rows.columns), 1)):
+                some.append(line)
+                if (length := length + len(line)) > _STATEMENT_LENGTH_MAX:
+                    break
+            if not some:
+                return
+            values = "),(".join(some).replace("%", "%%")
+            await self.connection.exec_driver_sql(f"{head}({values})")
 
 
-async def _stage(
-    connection: "AsyncConnection",
-    target: str,
-    match: Sequence[str],
-    names: Sequence[str],
-    rows: Sequence[tuple[Any, ...]],
-) -> bool:
-    """Fill the temporary table, and return whether all keys differ in the target's collation."""
-    columns = tables.quoted(connection, *names)
-    # The table outlives its transaction. Neither statement commits the transaction.
-    if connection.info.pop(_STAGE, False):
-        await connection.exec_driver_sql(f"DROP TEMPORARY TABLE {_STAGE}")
-    await connection.exec_driver_sql(
-        f"CREATE TEMPORARY TABLE {_STAGE} "
-        f"({_PLACE} INT NOT NULL AUTO_INCREMENT PRIMARY KEY) ENGINE = InnoDB "
-        f"SELECT {columns} FROM (SELECT 1 AS `one row`) AS `any row` "
-        f"LEFT JOIN {target} ON false LIMIT 0"
-    )
-    connection.info[_STAGE] = True
-    await _insert(connection, _STAGE, names, rows)
-    distinct = await connection.exec_driver_sql(
-        f"SELECT count(DISTINCT {tables.quoted(connection, *match)}) FROM {_STAGE}"
-    )
-    return bool(distinct.scalar() == len(rows))
+def _generations(rows: TableRows, match: Sequence[str]) -> list[list[int]]:
+    """Return the indexes of each key's first row, then those of each key's second row, and so on.
 
-
-async def _insert(
-    connection: "AsyncConnection",
-    target: str,
-    names: Sequence[str],
-    rows: Sequence[tuple[Any, ...]],
-) -> None:
-    """Insert rows. The driver joins them into multi-row statements."""
-    statement = (
-        f"INSERT INTO {target} ({tables.quoted(connection, *names)}) "
-        f"VALUES ({', '.join(['%s'] * len(names))})"
-    )
-    size = max(1, _VALUES_MAX // len(names))
-    for start in range(0, len(rows), size):
-        await connection.exec_driver_sql(statement, list(rows[start : start + size]))
-
-
-def _is_ready(column: Column, declared: str) -> bool:
-    if column.kind is Kind.INTEGER:
-        return declared.startswith(_INTEGER_TYPES)
-    return column.kind is Kind.TEXT and declared.startswith(_TEXT_TYPES)
+    Constraints and triggers then see every version of a row, as they do with single writes.
+    """
+    if not rows.has_repeated_keys(match):
+        return [list(range(rows.count))]
+    versions: Counter[Any] = Counter()
+    generations: dict[int, list[int]] = defaultdict(list)
+    for index, key in enumerate(rows.keys(match)):
+        generations[versions[key]].append(index)
+        versions[key] += 1
+    return list(generations.values())

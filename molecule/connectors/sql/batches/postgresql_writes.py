@@ -1,39 +1,45 @@
-"""Insert, upsert or delete many rows in PostgreSQL with one statement.
-
-Each column is sent as one parameter, and each value is cast as if it had been sent alone. Unlike
-`COPY`, this needs no staging table, and works on views and under row-level security.
+"""Write many rows in PostgreSQL, with one statement if possible and else with a server-side loop.
 
 Invariant: if several rows of an upsert have the same `match` values, the last one wins.
 """
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
+from typing import Any, Final, NamedTuple
 
+from molecule.component.batches.contract import refuse_rows
+from molecule.connectors.sql.batches import postgresql_loops as loops
+from molecule.connectors.sql.batches import postgresql_statements as statements
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
-from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
+from molecule.connectors.sql.batches.postgresql_statements import Statements
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
 from molecule.connectors.sql.dialects.postgresql.values import INTEGER_TYPES, as_text
+from molecule.connectors.sql.schema import precision
+from molecule.connectors.sql.schema.precision import Precision
+from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.encoding.row_batches import Rows
-
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection
+from molecule.model.errors import StepError
 
 _MERGE_SINCE: Final = (15,)
-_SEPARATOR: Final = "\x1f"
-_NULL: Final = "\x1e"
+_RUN_ROWS_MIN: Final = 200
+"""A loop is cheaper than a statement for each run if the runs are shorter on average."""
+_MODIFIER_OFFSET: Final = 4
 _NUMBERS_AND_TEXT: Final = frozenset({str, int, float, ExactNumber, type(None)})
 _DIGITS_AS_WRITTEN: Final = frozenset({"numeric", "float4", "float8", "text", "varchar"})
 _CANONICAL_INTEGERS: Final = re.compile(rb'\[(?:"(?:0|-?[1-9][0-9]*+)",?)*+\]')
-_LOCK: Final = """
-    SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
-    FROM unnest(CAST(:names AS text[])) AS name
-"""
-_IS_PLAIN_AND_INDEXED: Final = """
-    SELECT EXISTS (
-        SELECT FROM pg_class t JOIN pg_index i ON indrelid = t.oid, LATERAL (
+_WITHOUT_RESULT: Final = re.compile(r"(?is)\s*(?:INSERT|UPDATE|DELETE)\b(?!.*\bRETURNING\b)")
+_TRAITS: Final = """
+    SELECT relkind = 'r' AND NOT (relhasrules OR relrowsecurity OR relhassubclass)
+        AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND NOT tgisinternal),
+    EXISTS (
+        SELECT FROM pg_index, LATERAL (
             SELECT count(*) AS matched, count(DISTINCT attnum) AS covered, max(place) AS last
             FROM generate_series(0, indnkeyatts - 1) AS place
             JOIN pg_attribute ON attrelid = t.oid AND attnum = indkey[place]
@@ -42,120 +48,235 @@ _IS_PLAIN_AND_INDEXED: Final = """
             WHERE attname = ANY(CAST(:match AS text[])) AND indcollation[place] = attcollation
                 AND collisdeterministic IS NOT FALSE AND amname = 'btree' AND opcdefault
         ) AS keys
-        WHERE t.oid = to_regclass(:table) AND relkind = 'r' AND indisvalid AND indpred IS NULL
-            AND NOT (relhasrules OR relrowsecurity OR relhassubclass)
-            AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND NOT tgisinternal)
+        WHERE indrelid = t.oid AND indisvalid AND indpred IS NULL
             AND covered = cardinality(CAST(:match AS text[])) AND last = matched - 1
+    ),
+    has_language_privilege((SELECT oid FROM pg_language WHERE lanname = 'plpgsql'), 'USAGE') AND (
+        :is_cheap OR relkind <> 'r' OR EXISTS (
+            SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+            WHERE indrelid = t.oid AND attname = ANY(CAST(:match AS text[]))
+        )
+    ),
+    ARRAY(
+        SELECT CAST(attname AS text) FROM pg_attribute JOIN pg_type y ON y.oid = atttypid
+        WHERE attrelid = t.oid AND NOT atthasdef AND attidentity = '' AND typdefault IS NULL
+            AND has_column_privilege(t.oid, attnum, 'SELECT')
     )
+    FROM pg_class t WHERE t.oid = to_regclass(:table)
 """
-"""Whether an index starts with the `match` columns, and nothing intercepts the table's writes."""
 _DISABLE: Final = "SELECT set_config(name, 'off', true) FROM unnest(CAST(:names AS text[])) AS name"
 _WHOLE_TABLE_PLANS: Final = ("enable_seqscan", "enable_hashjoin", "enable_mergejoin")
-# The aliases contain a space, so they cannot collide with a table or column name.
-_INSERT: Final = """
-    INSERT INTO {table} ({columns}) SELECT {casts} FROM ({sent}) AS "as sent"
-"""
-_DELETE: Final = """
-    DELETE FROM {table} AS "the kept"
-    USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" WHERE {same}
-"""
-_MERGE: Final = """
-    MERGE INTO {table} AS "the kept"
-    USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" ON {same}
-    WHEN MATCHED THEN UPDATE SET {changes}
-    WHEN NOT MATCHED THEN INSERT ({columns}) VALUES ({given})
-"""
-# Sets of rows are JSON objects, because `NOT IN` takes quadratic time if the planner expects many.
-_UPDATE_OR_INSERT: Final = """
-    WITH "the given" AS MATERIALIZED (
-        SELECT {casts}, row_number() OVER () AS "its place" FROM ({sent}) AS "as sent"
-    ), "the replaced" AS MATERIALIZED (
-        SELECT "its place" FROM (
-            SELECT "its place", lead(1) OVER (PARTITION BY {match} ORDER BY "its place") AS "a twin"
-            FROM "the given"
-        ) AS "the ranked" WHERE "a twin" IS NOT NULL
-    ), "the changed" AS (
-        UPDATE {table} AS "the kept" SET {changes} FROM "the given"
-        WHERE {same} AND (
-            (SELECT jsonb_object_agg("its place", true) FROM "the replaced") ? "its place"::text
-        ) IS NOT TRUE
-        RETURNING "its place"
-    )
-    INSERT INTO {table} ({columns})
-    SELECT {columns} FROM "the given" WHERE ((
-        SELECT jsonb_object_agg("its place", true)
-        FROM (TABLE "the changed" UNION ALL TABLE "the replaced") AS "the done"
-    ) ? "its place"::text) IS NOT TRUE
-"""
-_QUOTED_VALUE: Final = re.compile(r'"([^"]*)"(?: is out of range.*)?$')
-_FAILING_KEY: Final = re.compile(r"(?:Failing row contains |\)=)\(([^,)]*)")
 
 
-async def lock_rows(connection: "AsyncConnection", names: Sequence[str]) -> None:
-    """Take the advisory lock of each name, in the given order to avoid deadlocks."""
-    from sqlalchemy import text
+class _Traits(NamedTuple):
+    """The properties of a table that decide how it can be written."""
 
-    await connection.execute(text(_LOCK), {"names": list(names)})
+    is_plain: bool = False
+    """Whether nothing, such as a trigger, intercepts the table's writes."""
+    is_indexed: bool = False
+    """Whether an index starts with the `match` columns and compares them exactly."""
+    can_loop: bool = False
+    """Whether a loop is allowed, and would not read the whole table for each of many rows."""
+    without_default: Collection[str] = ()
 
-
-async def write(
-    connection: "AsyncConnection",
-    table: str,
-    match: Sequence[str],
-    rows: Rows,
-    declared: Mapping[str, PostgresqlType],
-) -> None:
-    """Upsert rows with the same columns and different keys, or insert them if `match` is empty."""
-    template = _UPDATE_OR_INSERT if match else _INSERT
-    if (
-        match
-        and await _choose_index(connection, table, match, rows)
-        and (connection.dialect.server_version_info or ()) >= _MERGE_SINCE
-        and all(_stays_distinct((rows.columns or {})[name], declared[name]) for name in match)
-    ):
-        template = _MERGE
-    await _run(connection, template, table, match, rows, declared=declared)
+    def uniform(self, rows: TableRows) -> list[str]:
+        """Return the columns that a statement must not name for a row that omits them."""
+        return [at for at in rows.present if not (self.is_plain and at in self.without_default)]
 
 
-async def delete(
-    connection: "AsyncConnection", table: str, keys: Rows, declared: Mapping[str, PostgresqlType]
-) -> None:
-    """Delete the rows that equal one of `keys` in all of its columns."""
-    match = keys.names or ()
-    await _choose_index(connection, table, match, keys)
-    await _run(connection, _DELETE, table, match, keys, declared=declared)
+class PostgresqlWriter(TableWriter):
+    """The `TableWriter` for PostgreSQL."""
+
+    dialect: Postgresql
+
+    def precision_of(self, declared: PostgresqlType) -> Precision | None:
+        """Return the limit of a type, or of the elements of an array."""
+        declared = declared.element or declared
+        label, size = declared.label, declared.modifier - _MODIFIER_OFFSET
+        match declared.name:
+            case "numeric" if size >= 0:
+                digits, scale = size >> 16, ((size & 0x7FF) ^ 0x400) - 0x400
+                return precision.decimal(f"numeric({digits},{scale})", scale, digits)
+            case "money":
+                return precision.decimal(label, 2)
+            case "float4" | "float8":
+                return precision.floating(label, is_single=declared.name == "float4")
+            case "date":
+                return precision.date(label)
+            case "time" | "timetz" | "timestamp" | "timestamptz" as name:
+                digits = 6 if declared.modifier == NO_MODIFIER else declared.modifier
+                return precision.time(f"{name}({digits})", digits, has_date="stamp" in name)
+            case "varchar" | "bpchar" if size >= 0:
+                return precision.text(f"{label}({size})", size, is_padded=declared.name == "bpchar")
+        return None
+
+    def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
+        """Return the function that turns a column's values into strings, if `str` would not do."""
+        type_ = self.columns[name]
+        return None if _is_ready(column, type_) else partial(as_text, name, type_=type_)
+
+    async def write(self, rows: TableRows, match: Sequence[str]) -> None:
+        """Upsert converted rows in order, or insert them if `match` is empty."""
+        traits, repeats = _Traits(), rows.has_repeated_keys(match)
+        if rows.present or repeats or (match and rows.count > tables.FEW_ROWS):
+            traits = await self._prepare_planner(rows, match)
+        is_exact = traits.is_plain and traits.is_indexed
+        is_exact = is_exact and all(
+            _stays_distinct(rows.columns[name], self.columns[name]) for name in match
+        )
+        if repeats and traits.is_plain:
+            # Unless keys are compared exactly, any row in between may be another version.
+            thinned = partial(rows.without_repeats, match if is_exact else ())
+            rows = await tables.computed(rows.count, thinned)
+        uniform = traits.uniform(rows) if is_exact or not match else list(rows.present)
+        runs = await tables.computed(
+            rows.count, partial(rows.runs, match if repeats else (), uniform)
+        )
+        if traits.can_loop and len(runs) > 2 + rows.count // _RUN_ROWS_MIN:
+            await loops.run(await self.driver(), *await self._write_loop(rows, match, traits))
+            return
+        template = statements.UPDATE_OR_INSERT if match else statements.INSERT
+        if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
+            template = statements.MERGE
+        for run in runs:
+            await self._run(template, rows, match, run)
+
+    async def delete(self, keys: TableRows) -> None:
+        """Delete the rows that equal one of the converted `keys` in all of its columns."""
+        if keys.count > tables.FEW_ROWS:
+            await self._prepare_planner(keys, list(keys.columns))
+        await self._run(statements.DELETE, keys, list(keys.columns), range(keys.count))
+
+    async def execute(self, statement: Statement, rows: Rows) -> None:
+        """Run a statement for each row of parameters, without waiting for each result."""
+        types, texts = await self._parameters(statement, rows)
+        casts = {
+            name: f"CAST(CAST(${number} AS text) AS {types[name].cast_target})"
+            for number, name in enumerate(texts.columns, 1)
+        }
+        prepared = await (await self.driver()).prepare(
+            statement.substitute(casts.__getitem__), name=""
+        )
+        await prepared.executemany(texts.tuples() if casts else [()] * len(rows))
+
+    async def find_refused_writes(
+        self, rows: TableRows, match: Sequence[str], cause: StepError, /
+    ) -> Refusals:
+        """Return the rows for which `write` fails."""
+        # A row with an invalid value fails whatever the others do, so they need not be tried.
+        indexes: Sequence[int] = await self._find_invalid(rows, cause) or range(rows.count)
+        suspects = rows.take(indexes)
+        traits = await self._prepare_planner(suspects, match)
+        if not traits.can_loop:
+            return {}
+        refused = await self._try_each(*await self._write_loop(suspects, match, traits))
+        return {indexes[at]: error for at, error in refused.items()}
+
+    async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
+        """Return the keys for which `delete` fails."""
+        match = list(keys.columns)
+        if not (await self._prepare_planner(keys, match)).can_loop:
+            return {}
+        return await self._try_each(
+            *Statements(self.table, self.columns, keys, match).delete_loop()
+        )
+
+    async def find_refused_executions(self, statement: Statement, rows: Rows, /) -> Refusals:
+        """Return the rows for which `execute` fails."""
+        types, texts = await self._parameters(statement, rows)
+        if not types:
+            return {}
+        sent = Statements("", types, texts)
+        if _WITHOUT_RESULT.match(statement.source):
+            body = without_terminator(statement.substitute(sent.casts.__getitem__))
+        else:
+            sql = statement.substitute(lambda name: f"${list(sent.casts).index(name) + 1}")
+            body = f"EXECUTE {loops.literal(sql)} USING {', '.join(sent.casts.values())}"
+        return await self._try_each(*await tables.computed(len(rows), sent.query), f"{body}\n;")
+
+    async def _find_invalid(self, rows: TableRows, cause: StepError) -> list[int]:
+        """Return the rows that cannot be cast, in columns with the value that `cause` quotes."""
+        quoted, indexes = tables.quoted_value(cause), set[int]()
+        for name, column in rows.columns.items() if quoted is not None else ():
+            if column.kind is not Kind.TEXT or quoted not in column.values:
+                continue
+            distinct = list(dict.fromkeys(column.values))
+            sent = Statements("", self.columns, TableRows(len(distinct), {name: Column(distinct)}))
+            errors = await self._try_each(*sent.query(), f"PERFORM {sent.casts[name]};")
+            invalid = {distinct[at] for at in errors}
+            indexes.update(at for at, value in enumerate(column.values) if value in invalid)
+        return sorted(indexes)
+
+    async def _parameters(
+        self, statement: Statement, rows: Rows
+    ) -> tuple[Mapping[str, PostgresqlType], TableRows]:
+        types, refused = await self.dialect.parameter_types(self.connection, statement), Refusals()
+
+        def convert(name: str, column: Column) -> Column:
+            if column.kind is Kind.TEXT and not types[name].is_json:
+                return Column(column.values, Kind.TEXT)
+            to_text = partial(parameter_text, name, type_=types[name])
+            return Column(tables.converted_values(column.values, to_text, refused))
+
+        given = TableRows(len(rows), rows.columns or {})
+        texts = await tables.computed(len(rows), partial(given.converted, convert))
+        if refused:
+            raise refuse_rows(refused)
+        return types, texts
+
+    async def _write_loop(
+        self, rows: TableRows, match: Sequence[str], traits: _Traits
+    ) -> tuple[str, list[Any], str]:
+        if match:  # The loop keeps its first plan, although it may be filling an empty table.
+            await self._disable("enable_seqscan")
+        sent = Statements(self.table, self.columns, rows, match)
+        return await tables.computed(rows.count, partial(sent.write_loop, traits.uniform(rows)))
+
+    async def _try_each(self, query: str, parameters: Sequence[Any], body: str) -> Refusals:
+        driver = await self.driver()
+        # A row that is written alone must satisfy deferred constraints too.
+        await driver.execute("SET CONSTRAINTS ALL IMMEDIATE")
+        errors = await loops.try_each(driver, query, parameters, body)
+        return {
+            at: self.dialect.classify_error(one, committing=False) for at, one in errors.items()
+        }
+
+    async def _run(self, template: str, rows: TableRows, match: Sequence[str], run: range) -> None:
+        def build() -> tuple[str, list[Any]]:
+            return Statements(self.table, self.columns, rows.take(run), match).for_all(template)
+
+        await loops.fetch(await self.driver(), *await tables.computed(len(run), build))
+
+    async def _prepare_planner(self, rows: TableRows, match: Sequence[str]) -> _Traits:
+        """Make the server look up each row in an index if that is safe.
+
+        The planner would otherwise read the whole table for each batch, up to millions of rows. It
+        would also spend longer on compiling the statement than that saves.
+        """
+        from sqlalchemy import text
+
+        is_cheap = not match or rows.count <= tables.FEW_ROWS
+        wanted = {"table": quoted_name(self.table), "match": list(match), "is_cheap": is_cheap}
+        traits = _Traits(*(await self.connection.execute(text(_TRAITS), wanted)).one())
+        is_safe = traits.is_plain and traits.is_indexed
+        await self._disable("jit", *(_WHOLE_TABLE_PLANS if is_safe else ()))
+        return traits
+
+    async def _disable(self, *settings: str) -> None:
+        from sqlalchemy import text
+
+        await self.connection.execute(text(_DISABLE), {"names": list(settings)})
 
 
-def suspected_row(error: BaseException, rows: Rows) -> int | None:
-    """Return the first row that has the value which the server's error quotes, if any."""
-    found = _FAILING_KEY.search(getattr(error, "detail", None) or "") or _QUOTED_VALUE.search(
-        getattr(error, "message", None) or ""
-    )
-    for column in (rows.columns or {}).values() if found else ():
-        text = found[1] if found else ""
-        value = int(text) if column.kind is Kind.INTEGER and text.isdecimal() else text
-        if column.values.count(value) == 1:
-            return column.values.index(value)
-    return None
-
-
-async def _choose_index(
-    connection: "AsyncConnection", table: str, match: Sequence[str], rows: Rows
-) -> bool:
-    """Make the server look up each of many rows in an index if that is safe; return whether it is.
-
-    The planner would otherwise read the whole table for each batch, up to millions of rows. It
-    would also spend longer on compiling the statement than that saves.
-    """
-    from sqlalchemy import text
-
-    if len(rows) <= tables.FEW_ROWS:
-        return False
-    wanted = {"table": quoted_name(table), "match": list(match)}
-    is_safe = bool((await connection.execute(text(_IS_PLAIN_AND_INDEXED), wanted)).scalar())
-    names = ["jit", *(_WHOLE_TABLE_PLANS if is_safe else ())]
-    await connection.execute(text(_DISABLE), {"names": names})
-    return is_safe
+def _is_ready(column: Column, type_: PostgresqlType) -> bool:
+    if column.kind is Kind.TEXT:
+        return not type_.is_json
+    if type_.name not in _DIGITS_AS_WRITTEN:
+        return column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES
+    if type_.name in ("text", "varchar"):  # JSON and `str` spell small floats differently.
+        return column.kind is Kind.INTEGER
+    is_plain = statements.holds_plain_numbers(column)
+    return is_plain or set(map(type, column.values)) <= _NUMBERS_AND_TEXT
 
 
 def _stays_distinct(column: Column, type_: PostgresqlType) -> bool:
@@ -165,71 +286,3 @@ def _stays_distinct(column: Column, type_: PostgresqlType) -> bool:
     return column.kind is Kind.INTEGER or (
         column.kind is Kind.TEXT and _CANONICAL_INTEGERS.fullmatch(column.json) is not None
     )
-
-
-async def _run(
-    connection: "AsyncConnection",
-    template: str,
-    table: str,
-    match: Sequence[str],
-    rows: Rows,
-    *,
-    declared: Mapping[str, PostgresqlType],
-) -> None:
-    """Run a statement. The table and column names must be validated identifiers."""
-    columns = rows.columns or {}
-    arrays = await tables.computed(
-        len(rows), lambda: [_array(name, one, declared[name]) for name, one in columns.items()]
-    )
-    sent = ", ".join(
-        f'unnest({array.format(f"${number}")}) "{name}"'
-        for number, (name, (array, _)) in enumerate(zip(columns, arrays, strict=True), 1)
-    )
-    rest = [name for name in columns if name not in match] or list(columns)
-    sql = template.format(
-        table=quoted_name(table),
-        sent=f"SELECT {sent}",
-        casts=", ".join(
-            f'CAST("{name}" AS {declared[name].cast_target}) "{name}"' for name in columns
-        ),
-        columns=", ".join(f'"{name}"' for name in columns),
-        given=", ".join(f'"the given"."{name}"' for name in columns),
-        match=", ".join(f'"{name}"' for name in match),
-        changes=", ".join(f'"{name}" = "the given"."{name}"' for name in rest),
-        same=" AND ".join(f'"the kept"."{name}" = "the given"."{name}"' for name in match),
-    )
-    driver: Any = (await connection.get_raw_connection()).driver_connection
-    # An unnamed statement is planned for the actual length of the arrays.
-    statement = await driver.prepare(sql, name="")
-    await statement.fetch(*(parameter for _, parameter in arrays))
-
-
-def _array(name: str, column: Column, type_: PostgresqlType) -> tuple[str, str | list[Any]]:
-    """Return the SQL for a column's array of strings, and the parameter for its `{}`.
-
-    The driver encodes one long string ten times faster than an array.
-    """
-    if column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES:
-        return "string_to_array({}, ',', 'null')", column.json[1:-1].decode()
-    if column.kind is Kind.TEXT and not type_.is_json and _has_only_plain_strings(column.json):
-        return "string_to_array({}, '\",\"')", column.json[2:-2].decode()
-    texts = _texts(name, column, type_)
-    nulls = texts.count(None)
-    joined = _SEPARATOR.join([_NULL if one is None else one for one in texts] if nulls else texts)
-    if joined and joined.count(_SEPARATOR) == len(texts) - 1 and joined.count(_NULL) == nulls:
-        return f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))", joined
-    return "{}::text[]", texts
-
-
-def _has_only_plain_strings(array: bytes) -> bool:
-    """Return whether a JSON array has no null and no escape, so that it need not be decoded."""
-    is_quoted = array.startswith(b'["') and array.endswith(b'"]') and array != b'[""]'
-    return is_quoted and b"\\" not in array and b'",null' not in array
-
-
-def _texts(name: str, column: Column, type_: PostgresqlType) -> list[Any]:
-    if column.kind is Kind.TEXT and not type_.is_json:
-        return column.values
-    if type_.name in _DIGITS_AS_WRITTEN and set(map(type, column.values)) <= _NUMBERS_AND_TEXT:
-        return [None if value is None else str(value) for value in column.values]
-    return tables.converted_column(column, lambda value: as_text(name, value, type_))

@@ -1,60 +1,87 @@
 """Write many rows in SQLite with the statements of single writes, all in the driver's thread."""
 
 import sqlite3
-from collections.abc import Mapping, Sequence
-from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
 
-from molecule.component.batches.contract import blame_row
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
+from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
+from molecule.connectors.sql.batches import row_statements, tables
+from molecule.connectors.sql.batches.row_statements import Attempts
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.sqlite.dialect import parameters
+from molecule.connectors.sql.schema import precision
+from molecule.connectors.sql.schema.precision import Precision
+from molecule.connectors.sql.statement import Statement
+from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 
-if TYPE_CHECKING:
-    from sqlalchemy.ext.asyncio import AsyncConnection
 
+class SqliteWriter(TableWriter):
+    """The `TableWriter` for SQLite. A write finds all of its refused rows by itself."""
 
-async def write(
-    dialect: Sqlite,
-    connection: "AsyncConnection",
-    table: str,
-    match: Sequence[str],
-    rows: Rows,
-    *,
-    declared: Mapping[str, str],
-) -> None:
-    """Upsert rows that all have the same columns, or insert them if `match` is empty."""
-    from sqlalchemy import exc
+    def precision_of(self, declared: str) -> Precision | None:
+        """Return the limit of a float column. SQLite ignores the sizes of all other types."""
+        is_float = declared.startswith(("REAL", "FLOA", "DOUB"))
+        return precision.floating(declared, is_single=False) if is_float else None
 
-    names, target = rows.names or (), tables.quoted(connection, table)
-    rest = [name for name in names if name not in match] or list(names)
-    insert = (
-        f"INSERT INTO {target} ({tables.quoted(connection, *names)}) "  # noqa: S608 - identifiers
-        f"VALUES ({', '.join('?' * len(names))})"
-    )
-    changes, same = ([f'"{name}" = ?' for name in some] for some in (rest, match))
-    update = f"UPDATE {target} SET {', '.join(changes)} WHERE {' AND '.join(same)}"  # noqa: S608 - identifiers
-    for_update = itemgetter(*map(names.index, (*rest, *match)))
-    converted = await tables.converted_rows(dialect, rows, declared, _is_ready)
-    driver: Any = (await connection.get_raw_connection()).driver_connection
+    def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
+        """Return the function that converts a column's values, if they need one."""
+        is_text = self.columns[name].partition("(")[0] in ("TEXT", "VARCHAR", "CHAR", "")
+        is_ready = column.kind is Kind.INTEGER or (column.kind is Kind.TEXT and is_text)
+        return None if is_ready else super().converter(name, column)
 
-    def run(database: sqlite3.Connection) -> None:
-        execute = database.cursor(sqlite3.Cursor).execute
-        for index, row in enumerate(converted):
-            try:
-                if not match or not execute(update, for_update(row)).rowcount:
-                    execute(insert, row)
-            except (sqlite3.Error, ValueError) as failure:
-                wrapped = exc.DBAPIError.instance(insert, None, failure, sqlite3.Error)
-                error = dialect.classify_error(wrapped, committing=False)
-                blame_row(error, index)
-                raise error from failure
+    async def write(self, rows: TableRows, match: Sequence[str]) -> None:
+        """Upsert converted rows in order, or insert them if `match` is empty."""
+        await self._run_all(row_statements.writes(self, rows, match, "?"))
 
-    # aiosqlite has no public way to run a function in its thread.
-    await driver._execute(run, driver._conn)  # noqa: SLF001
+    async def delete(self, keys: TableRows) -> None:
+        """Delete the rows that equal one of the converted `keys` in all of its columns."""
+        if refused := await self._run(row_statements.deletes(self, keys, "?")):
+            raise refused[min(refused)]
 
+    async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
+        """Return the keys for which `delete` fails."""
+        return await self._run(row_statements.deletes(self, keys, "?", 1))
 
-def _is_ready(column: Column, declared: str) -> bool:
-    is_text = declared.partition("(")[0] in ("TEXT", "VARCHAR", "CHAR", "")
-    return column.kind is Kind.INTEGER or (column.kind is Kind.TEXT and is_text)
+    async def execute(self, statement: Statement, rows: Rows) -> None:
+        """Run a statement for each row of parameters."""
+        refused: Refusals = {}
+        converted = await tables.computed(
+            len(rows), lambda: tables.converted_values(rows.values(), parameters, refused)
+        )
+        if refused:
+            raise refuse_rows(refused)
+        await self._run_all(((statement.source, values),) for values in converted)
+
+    async def _run_all(self, rows: Iterable[Attempts]) -> None:
+        if refused := await self._run(rows):
+            raise refuse_rows(refused)
+
+    async def _run(self, rows: Iterable[Attempts]) -> Refusals:
+        from sqlalchemy import exc
+
+        refused: Refusals = {}
+
+        def run(database: sqlite3.Connection) -> None:
+            cursor = database.cursor(sqlite3.Cursor)
+            for index, attempts in enumerate(rows):
+                try:
+                    for sql, values in attempts:
+                        if cursor.execute(sql, values).rowcount:
+                            break
+                except (sqlite3.Error, ValueError) as failure:
+                    wrapped = exc.DBAPIError.instance("", None, failure, sqlite3.Error)
+                    error = refused[index] = self.dialect.classify_error(wrapped, committing=False)
+                    if error.error_class is not ErrorClass.DATA:
+                        raise error from failure
+                    # After ON CONFLICT ROLLBACK, each further statement would commit by itself.
+                    if not database.in_transaction or len(refused) >= REFUSED_ROWS_MAX:
+                        break
+            cursor.close()
+
+        driver = await self.driver()
+        # aiosqlite has no public way to run a function in its thread.
+        await driver._execute(run, driver._conn)  # noqa: SLF001
+        return refused

@@ -1,32 +1,39 @@
-"""Create the table of a write, and add or ignore the columns that it lacks.
+"""Start the transaction of a write, after creating its table or adding and widening columns.
 
 A table is changed in a transaction of its own, before the write. MariaDB and MySQL would otherwise
 commit an effect key without its rows.
 """
 
-from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+import hashlib
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
-from itertools import chain
+from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.column_types import Spellings, type_of
+from molecule.connectors.sql.batches.databases import EDITORS, WRITERS
+from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import (
+    ColumnType,
     check_table_name,
     split_table_name,
     statement_error,
 )
-from molecule.connectors.sql.dialects.mysql.dialect import Mysql
-from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
-from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
+from molecule.connectors.sql.schema import column_names
+from molecule.connectors.sql.schema.column_types import Guess, combine
+from molecule.connectors.sql.schema.table_editor import TableEditor
+from molecule.connectors.sql.schema.widening import OwnType
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.field_types import FieldTypes, nest
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -34,7 +41,8 @@ if TYPE_CHECKING:
 FIELDS: Final = {
     "create": Field.boolean(
         "Create the table if it is missing, with the source's column types or else with types "
-        "that fit the values. An upsert's `match` becomes the primary key."
+        "that fit the values. These columns widen when later values need it. An upsert's `match` "
+        "becomes the primary key."
     ),
     "new_columns": Field.choice(
         "How to treat fields that the table has no column for: `fail` the document, `add` the "
@@ -42,93 +50,163 @@ FIELDS: Final = {
         ("fail", "add", "ignore"),
         default="fail",
     ),
+    "rounding": Field.choice(
+        "How to treat a decimal, float or time that is more precise than its column: `fail` the "
+        "document, or `allow` the column to round it.",
+        ("fail", "allow"),
+        default="fail",
+    ),
 }
-_MYSQL_KEY_CHARACTERS: Final = 700
-"""An index entry has at most 3,072 bytes, and a character up to four."""
 
-Content = Rows | list[dict[str, Any]]
+
+@dataclass(slots=True)
+class _Plan:
+    """The columns of a table, and the changes that some rows need."""
+
+    columns: Mapping[str, ColumnType]
+    editor: TableEditor | None = None
+    own: dict[str, OwnType] = field(default_factory=dict)
+    added: dict[str, OwnType] = field(default_factory=dict)
+    widened: dict[str, OwnType] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
-class TableWrite:
-    """The open transaction of a write, and how the table was made to fit."""
-
-    connection: "AsyncConnection"
-    ignored: Collection[str] = ()
-    """The fields that must not be written."""
-    notes: Sequence[str] = ()
-
-    def detail(self, *summary: str) -> str:
-        """Return the text for the step's timeline."""
-        return "; ".join((*summary, *self.notes))
-
-
 class TargetTable:
-    """The `table`, `create` and `new_columns` of a step."""
+    """The table of a step. `name` is empty for a step that has its own statement."""
 
-    def __init__(self, config: Config, key: Sequence[str] = ()) -> None:
-        self.name = check_table_name(config.text("table"))
-        self._lock = f"table {split_table_name(self.name)[1]}"
-        self._key = tuple(dict.fromkeys(key))
-        self._creates = config.boolean("create")
-        self._new_columns = config.text("new_columns")
-        self.may_change = self._creates or self._new_columns == "add"
+    name: str = ""
+    key: Sequence[str] = ()
+    creates: bool = False
+    new_columns: str = "fail"
+    may_round: bool = False
+
+    @classmethod
+    def of(cls, config: Config, key: Sequence[str] = ()) -> "TargetTable":
+        """Read `table` and the `FIELDS` of a step."""
+        return cls(
+            check_table_name(config.text("table")),
+            tuple(dict.fromkeys(key)),
+            config.boolean("create"),
+            config.text("new_columns"),
+            config.text("rounding") == "allow",
+        )
 
     @asynccontextmanager
     async def transaction(
-        self, client: Sql, call: CallContext, content: Content
+        self, client: Sql, call: CallContext, rows: Rows
     ) -> AsyncIterator[TableWrite]:
         """Start a write transaction, after changing the table as far as the step allows."""
-        is_fixed = not self._creates and self._new_columns == "fail"
-        names = [] if is_fixed else await tables.computed(len(content), lambda: _names(content))
-        async with client.write_transaction(call) as connection:
-            if self._new_columns == "add" and isinstance(client.dialect, Mysql):
-                # An ALTER TABLE between reading the columns and writing would cause a deadlock.
-                await client.dialect.lock_row(connection, self._lock)
-            columns = await client.dialect.read_columns(connection, self.name) if names else {}
-            if not names or not (
-                self._to_add(client, names, columns) if columns else self._creates
-            ):
-                yield self._write(connection, names, columns, [])
-                return
-            # Nothing is committed, so a lost connection cannot leave the outcome unknown.
-            await connection.rollback()
-        notes = await self._change(client, call, content, names)
-        async with client.write_transaction(call) as connection:
-            yield self._write(connection, names, await client.columns(connection, self.name), notes)
+        try:
+            async with client.write_transaction(call) as connection:
+                plan = await self._plan(client, connection, call, rows)
+                if not plan.added and not plan.widened:
+                    yield self._write(client, connection, plan, ())
+                    return
+                # Nothing is committed, so a lost connection cannot leave the outcome unknown.
+                await connection.rollback()
+            notes = await self._change(client, call, rows, plan)
+            async with client.write_transaction(call) as connection:
+                plan = await self._plan(client, connection, call, Rows(0))
+                yield self._write(client, connection, plan, notes)
+        except StepError as error:
+            if len(rows) == 1:
+                raise tables.with_column(error, rows.values()[0]) from error.__cause__
+            raise
 
     def _write(
-        self,
-        connection: "AsyncConnection",
-        names: Sequence[str],
-        columns: Collection[str],
-        notes: Sequence[str],
+        self, client: Sql, connection: "AsyncConnection", plan: _Plan, notes: Sequence[str]
     ) -> TableWrite:
-        ignored = [name for name in names if name not in columns and name not in self._key]
-        if self._new_columns != "ignore" or not ignored:
-            return TableWrite(connection, notes=notes)
-        return TableWrite(connection, ignored, [*notes, f"ignored columns: {', '.join(ignored)}"])
+        if self.name and not plan.columns and not self.creates:
+            raise StepError(f"table {self.name} does not exist", error_class=ErrorClass.PERMANENT)
+        return TableWrite(
+            WRITERS[type(client.dialect)](client.dialect, connection, self.name, plan.columns),
+            self.key,
+            self.new_columns == "ignore",
+            self.may_round,
+            [name for name, own in plan.own.items() if own.name is Guess.JSON],
+            notes,
+        )
 
-    def _to_add(self, client: Sql, names: Sequence[str], columns: Collection[str]) -> list[str]:
-        if self._new_columns != "add":
-            return []
-        return _distinct(client, [*columns, *names])[len(_distinct(client, columns)) :]
+    @property
+    def _lock(self) -> str:
+        return f"table {split_table_name(self.name)[1]}"
 
-    async def _change(
-        self, client: Sql, call: CallContext, content: Content, names: Sequence[str]
-    ) -> list[str]:
-        """Create the table or add columns, and return a description of each change."""
-        if not isinstance(client.dialect, Postgresql | Mysql | Sqlite):
-            raise statement_error(
-                f"table {self.name} or some of its columns do not exist, and `create` and "
-                "`new_columns: add` need PostgreSQL, MariaDB, MySQL or SQLite; change the table "
-                "yourself"
-            )
-        types = await tables.computed(len(content), lambda: _types(content, names))
+    async def _plan(
+        self, client: Sql, connection: "AsyncConnection", call: CallContext, rows: Rows
+    ) -> _Plan:
+        """Read the columns, which may have changed since the last transaction."""
+        dialect = client.dialect
+        if not self.creates and self.new_columns != "add":
+            return _Plan(await dialect.read_columns(connection, self.name) if self.name else {})
+        editor = EDITORS[type(dialect)](connection, self.name) if type(dialect) in EDITORS else None
+        if editor is not None and editor.excludes_writers:
+            await dialect.lock_row(connection, self._lock)
+        plan = _Plan(await dialect.read_columns(connection, self.name), editor)
+        if editor is not None and plan.columns:
+            plan.own = await editor.own_types()
+        if plan.columns or self.creates:
+            await tables.computed(len(rows), partial(self._add_changes, plan, rows, _load_of(call)))
+        return plan
+
+    def _add_changes(self, plan: _Plan, rows: Rows, load: str) -> None:
+        # The load that creates a table gives it all of its fields, however late they come.
+        is_new = all(name in plan.own and plan.own[name].load == load for name in plan.columns)
+        adds = self.new_columns == "add" or is_new
+        is_case_sensitive = plan.editor is not None and plan.editor.is_case_sensitive
+        columns, pairs = dict.fromkeys(plan.columns), dict[tuple[str, str], None]()
+        for fields in tables.shapes(rows):
+            resolved = column_names.resolve(fields, columns)
+            for name in fields:
+                is_missing = adds and name not in resolved
+                if is_missing and (
+                    is_case_sensitive or not column_names.similar_names(name, columns)
+                ):
+                    columns[name], resolved[name] = None, name
+            pairs.update(dict.fromkeys(resolved.items()))
+        for source, name in pairs:
+            if name in plan.columns and name not in plan.own:
+                continue
+            values = rows.columns[source] if rows.columns else rows.as_column().field(source)
+            changes = plan.widened if name in plan.own else plan.added
+            current = changes.get(name) or plan.own.get(name)
+            needed = OwnType.of(values, load) if current is None else current.widened(values, load)
+            if needed != current:
+                changes[name] = needed
+
+    async def _change(self, client: Sql, call: CallContext, rows: Rows, plan: _Plan) -> list[str]:
+        """Make the planned changes that are still needed, and return a description of each."""
+        notes = []
+        if plan.added:
+            async with self._editing(client, call, rows) as (editor, latest):
+                notes += await self._add(editor, latest)
+            plan = latest  # Another writer may have added the columns first.
+        for name in plan.widened:
+            try:
+                async with self._editing(client, call, rows) as (editor, latest):
+                    if name in latest.widened:
+                        notes += await _widen(editor, name, latest.own[name], latest.widened[name])
+            except StepError as error:
+                if error.error_class is ErrorClass.TRANSIENT_DEFINITE:
+                    raise
+                # A view may depend on the column. The write refuses the values that do not fit.
+                notes.append(f"could not widen {name}: {error.message}")
+        return notes
+
+    @asynccontextmanager
+    async def _editing(
+        self, client: Sql, call: CallContext, rows: Rows
+    ) -> AsyncIterator[tuple[TableEditor, _Plan]]:
         try:
             async with client.write_transaction(call) as connection:
                 await client.dialect.lock_row(connection, self._lock)
-                return await self._define(client, connection, types)
+                plan = await self._plan(client, connection, call, rows)
+                if plan.editor is None:
+                    raise statement_error(
+                        f"table {self.name} or some of its columns do not exist, and `create` and "
+                        "`new_columns: add` need PostgreSQL, MariaDB, MySQL or SQLite; change the "
+                        "table yourself"
+                    )
+                yield plan.editor, plan
         except StepError as error:
             if error.error_class is ErrorClass.TRANSIENT_UNKNOWN:  # No row was sent.
                 raise StepError(
@@ -138,65 +216,39 @@ class TargetTable:
                 ) from error
             raise
 
-    async def _define(
-        self, client: Sql, connection: "AsyncConnection", types: Mapping[str, Spellings]
-    ) -> list[str]:
-        def definition(name: str) -> str:
-            spelling = self._spelling(client, connection, name, types[name])
-            return f"{tables.quoted(connection, name)} {spelling}"
-
-        table = tables.quoted(connection, self.name)
-        columns = await client.dialect.read_columns(connection, self.name)
-        if not columns and self._creates:
-            parts = list(map(definition, _distinct(client, types)))
-            if self._key:
-                parts.append(f"PRIMARY KEY ({tables.quoted(connection, *self._key)})")
-            options = " ENGINE = InnoDB CHARSET = utf8mb4" * isinstance(client.dialect, Mysql)
-            await connection.exec_driver_sql(
-                f"CREATE TABLE IF NOT EXISTS {table} ({', '.join(parts)}){options}"
-            )
+    async def _add(self, editor: TableEditor, plan: _Plan) -> list[str]:
+        if not plan.added:
+            return []
+        if not plan.columns:
+            key = column_names.resolve(self.key, plan.added)
+            await editor.create(plan.added, list(key.values()))
             return [f"created table {self.name}"]
-        added = self._to_add(client, list(types), columns)
-        guard = "IF NOT EXISTS " * isinstance(client.dialect, Postgresql)
-        for name in added:
-            await connection.exec_driver_sql(
-                f"ALTER TABLE {table} ADD COLUMN {guard}{definition(name)}"
-            )
-        return [f"added columns: {', '.join(added)}"] if added else []
-
-    def _spelling(
-        self, client: Sql, connection: "AsyncConnection", name: str, type_: Spellings
-    ) -> str:
-        if not isinstance(client.dialect, Mysql):
-            return type_.sqlite if isinstance(client.dialect, Sqlite) else type_.postgresql
-        if name not in self._key or type_.mysql not in ("LONGTEXT", "LONGBLOB"):
-            return type_.mysql
-        length = _MYSQL_KEY_CHARACTERS // len(self._key)
-        if type_.mysql == "LONGBLOB":
-            return f"VARBINARY({length})"
-        # The default collations would merge keys that differ in case, accents or trailing spaces.
-        is_mariadb = getattr(connection.dialect, "is_mariadb", False)
-        return f"VARCHAR({length}) COLLATE utf8mb4_{'nopad' if is_mariadb else '0900'}_bin"
+        for name, type_ in plan.added.items():
+            await editor.add(name, type_)
+        return [f"added columns: {', '.join(plan.added)}"]
 
 
-def _distinct(client: Sql, names: Collection[str]) -> list[str]:
-    """Return the names that the database can tell apart. Only PostgreSQL does so by case."""
-    first: dict[str, str] = {}
-    for name in names:
-        first.setdefault(name if isinstance(client.dialect, Postgresql) else name.lower(), name)
-    return list(first.values())
+def rows_of(body: Any, types: FieldTypes) -> Rows:
+    """Return the row or the list of rows of one document's request."""
+    listed = body if isinstance(body, list) else [body]
+    return Rows(len(listed), whole=Column(listed, declared=nest(types)))
 
 
-def _names(content: Content) -> list[str]:
-    if isinstance(content, Rows) and content.names:
-        return list(content.names)
-    values = content.values() if isinstance(content, Rows) else content
-    return list(dict.fromkeys(chain.from_iterable(values)))
+async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> list[str]:
+    # Other writers may have stored values that the column's comment does not describe.
+    is_long = f"NOT BETWEEN -{SAFE_INTEGER_MAX} AND {SAFE_INTEGER_MAX}"
+    if old.name is Guess.NULL and await editor.has_value(name, "IS NOT NULL"):
+        new = new.guessed(Guess.JSON if new.name is Guess.JSON else Guess.MIXED)
+    elif (
+        old.name is Guess.INTEGER
+        and new.name is Guess.FRACTION
+        and await editor.has_value(name, is_long)
+    ):
+        new = new.guessed(combine(Guess.FRACTION, Guess.LARGE_INTEGER))
+    await editor.widen(name, old, new)
+    return [f"widened {name} to {new.name}"]
 
 
-def _types(content: Content, names: Sequence[str]) -> dict[str, Spellings]:
-    if isinstance(content, Rows) and content.columns:
-        columns = content.columns.items()
-        return {name: type_of(one.declared, one.values) for name, one in columns}
-    rows = content.values() if isinstance(content, Rows) else content
-    return {name: type_of("", [row.get(name) for row in rows]) for name in names}
+def _load_of(call: CallContext) -> str:
+    """Return a short name that all requests of an execution and of its retries share."""
+    return hashlib.sha256(call.effect_key.partition("/")[0].encode()).hexdigest()[:12]

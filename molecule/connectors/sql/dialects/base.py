@@ -7,7 +7,7 @@ Invariant: an error is classified as definite only if the database certainly com
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -41,6 +41,8 @@ _PORTS: Final = {
     "sqlserver": 1433,
 }
 _IDENTIFIER: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,62}")
+_NOT_IN_COLUMN_NAME: Final = re.compile(r"[\x00\ud800-\udfff]|%\([^)]*\)s|__\[[A-Z]")
+"""No database stores these characters, and SQLAlchemy would take the rest for placeholders."""
 
 ColumnType = Any
 """A column's type as `Dialect.read_columns` describes it. Only that dialect interprets it."""
@@ -99,6 +101,11 @@ class Dialect(ABC):
         Concurrent upserts then check for the row one at a time.
         """
 
+    async def lock_rows(self, connection: "AsyncConnection", rows: Sequence[str]) -> None:
+        """Take the locks of several rows, in the given order to avoid deadlocks."""
+        for row in rows:
+            await self.lock_row(connection, row)
+
     async def check_no_id_reuse(  # noqa: B027 - sequences and identity columns never do
         self, connection: "AsyncConnection", table: str, column: str
     ) -> None:
@@ -112,7 +119,7 @@ class Dialect(ABC):
         wanted: "Sequence[ColumnElement[Any]]",
     ) -> Mapping[str, Any]:
         """Insert a row and return the `wanted` columns as the database filled them."""
-        result = await connection.execute(target.insert().values(row).returning(*wanted))
+        result = await connection.execute(target.insert().values(bound_row(row)).returning(*wanted))
         return dict(result.mappings().one())
 
     def check_statement(self, statement: str) -> None:  # noqa: B027 - if DDL is transactional
@@ -232,21 +239,40 @@ def is_identifier(name: str) -> bool:
     return _IDENTIFIER.fullmatch(name) is not None
 
 
+@lru_cache(maxsize=4_096)
+def is_column_name(name: str) -> bool:
+    """Return whether `name` can be the quoted name of a column."""
+    return bool(name) and _NOT_IN_COLUMN_NAME.search(name) is None
+
+
+def check_column_name(name: str, field: str) -> str:
+    """Return `name` if it can be the quoted name of a column; else raise `InvalidConfig`."""
+    if not is_column_name(name):
+        raise InvalidConfig(f"{field}: {name!r} is not a valid table or column name")
+    return name
+
+
+def bound_row(row: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a row with numbered parameters, if SQLAlchemy cannot name them after its columns."""
+    if all(map(is_identifier, row)):
+        return row
+    from sqlalchemy import ColumnElement, bindparam
+    from sqlalchemy.types import NullType
+
+    return {
+        name: value
+        if isinstance(value, ColumnElement)
+        else bindparam(f"molecule_{number}", value, NullType())
+        for number, (name, value) in enumerate(row.items())
+    }
+
+
 def check_storable(name: str, value: Any) -> Any:
     """Return `value` if it can be bound as a parameter; else raise a data error."""
-    if not is_identifier(name):
-        raise data_error(f"{name!r} is not a valid column name", field=name)
     if isinstance(value, dict | list):
         kind = "a list" if isinstance(value, list) else "an object"
         raise data_error(f"{name}: {kind} cannot be stored in a column", field=name)
     return value
-
-
-def check_columns(row: Collection[str], columns: Collection[str]) -> None:
-    """Raise a data error for the first field that is not a column of the table."""
-    for name in row:
-        if name not in columns:
-            raise data_error(f"{name}: the table has no such column", field=name)
 
 
 def named_arguments(

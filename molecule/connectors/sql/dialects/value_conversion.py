@@ -152,14 +152,15 @@ def to_integer(name: str, value: Any, declared: str) -> int:
     """Parse a number without a fraction, or raise a data error."""
     number = to_decimal(name, value, declared)
     if number != number.to_integral_value():
-        raise mismatch(name, f"{excerpt(value)} is not an integer", declared)
+        fix = "; round it with $round, or use a decimal column"
+        raise mismatch(name, f"{excerpt(value)} is not an integer", declared, fix)
     return int(number)
 
 
-def mismatch(name: str, problem: str, declared: str) -> Exception:
+def mismatch(name: str, problem: str, declared: str, fix: str = "") -> Exception:
     """Return the data error for a value that does not fit its type."""
     return data_error(
-        f"{name}: {problem}, but the column type is {declared}", field=name, column=name
+        f"{name}: {problem}, but the column type is {declared}{fix}", field=name, column=name
     )
 
 

@@ -16,6 +16,7 @@ from molecule.connectors.sql.dialects.base import (
     ANSWERS_TABLE,
     EFFECTS_TABLE,
     ServerSettings,
+    bound_row,
     is_writing,
     split_table_name,
     statement_error,
@@ -187,18 +188,6 @@ class Mysql(ServerDialect):
             await asyncio.sleep(_DEFINITION_POLL_S)  # The call's timeout ends the wait.
         return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
 
-    async def can_roll_back(self, connection: "AsyncConnection", table: str) -> bool:
-        """Return whether a table is known to have transactions."""
-        from sqlalchemy import text
-
-        schema, name = split_table_name(table)
-        query = text(
-            "SELECT e.transactions FROM information_schema.tables t "
-            "JOIN information_schema.engines e ON e.engine = t.engine "
-            "WHERE t.table_schema = coalesce(:schema, database()) AND t.table_name = :name"
-        )
-        return (await connection.execute(query, {"schema": schema, "name": name})).scalar() == "YES"
-
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Take a named lock for the row, which need not exist. See `_release_locks`."""
         await self.lock_rows(connection, [row])
@@ -276,10 +265,10 @@ async def _insert_and_select(
     if missing or not keys:
         fix = f"provide a value for {missing[0]}" if missing else f"add one to {target.name}"
         raise statement_error(f"returning: MySQL looks up the new row by its primary key; {fix}")
-    inserted = await connection.execute(target.insert().values(row))
+    inserted = await connection.execute(target.insert().values(bound_row(row)))
     # The server also generates a number if the row has null or 0.
     values = {**row, **{name: row.get(name) or inserted.lastrowid for name in generated}}
-    where = [column(quoted_name(name, quote=True)) == values[name] for name in keys]
+    where = [column(quoted_name(name, quote=True)) == bound_row(values)[name] for name in keys]
     selected = await connection.execute(select(*wanted).where(*where))
     return dict(selected.mappings().one())
 

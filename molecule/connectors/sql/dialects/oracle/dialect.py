@@ -14,6 +14,7 @@ from molecule.connectors.sql.dialects.base import (
     ANSWERS_TABLE,
     EFFECTS_TABLE,
     ServerSettings,
+    bound_row,
     split_table_name,
     statement_error,
 )
@@ -187,7 +188,9 @@ class Oracle(ServerDialect):
 
         row_id: Any = literal_column("ROWID")
         insert_result = await connection.execute(
-            target.insert().values(row).returning(func.rowidtochar(row_id, type_=String(18)))
+            target.insert()
+            .values(bound_row(row))
+            .returning(func.rowidtochar(row_id, type_=String(18)))
         )
         selected = await connection.execute(
             select(*wanted).where(row_id == func.chartorowid(insert_result.scalar_one()))

@@ -44,6 +44,8 @@ class PostgresqlType:
     fields: "tuple[tuple[str, PostgresqlType], ...]" = ()
     """The fields of a composite type, in order."""
     is_multirange: bool = False
+    modifier: int = NO_MODIFIER
+    """The length, scale or precision, as the catalog encodes it."""
 
     @property
     def is_json(self) -> bool:
@@ -74,7 +76,12 @@ class TypeCatalog:
         if row.kind == "d":
             return await self.describe(connection, row.base, row.base_modifier)
         described = PostgresqlType(
-            row.name, row.label, row.cast_target, row.delimiter, is_multirange=row.kind == "m"
+            row.name,
+            row.label,
+            row.cast_target,
+            row.delimiter,
+            is_multirange=row.kind == "m",
+            modifier=modifier,
         )
         if row.element is not None:
             element = await self.describe(connection, row.element, modifier)

@@ -6,7 +6,7 @@ frozen or lost node are released automatically.
 """
 
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
@@ -52,6 +52,10 @@ _LIMITS: Final = """
         set_config('idle_in_transaction_session_timeout', :idle, true),
         to_regclass(:effects) IS NOT NULL AS has_effects_table,
         current_setting('transaction_isolation') <> 'read committed' AS has_snapshot
+"""
+_LOCK: Final = """
+    SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
+    FROM unnest(CAST(:names AS text[])) AS name
 """
 _HAS_EFFECTS_TABLE: Final = "molecule_has_effects_table"
 HAS_SNAPSHOT: Final = "molecule_has_snapshot"
@@ -210,6 +214,18 @@ class Postgresql(ServerDialect):
 
         statement = text("SELECT pg_advisory_xact_lock(hashtextextended(:row, 0))")
         await connection.execute(statement, {"row": row})
+
+    async def lock_rows(self, connection: "AsyncConnection", rows: Sequence[str]) -> None:
+        """Take the advisory locks of several rows, in the given order."""
+        from sqlalchemy import text
+
+        await connection.execute(text(_LOCK), {"names": list(rows)})
+
+    async def parameter_types(
+        self, connection: "AsyncConnection", statement: Statement
+    ) -> Mapping[str, PostgresqlType]:
+        """Return the type that the server expects for each parameter."""
+        return await postgresql_parameters.parameter_types(connection, self._types, statement)
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]

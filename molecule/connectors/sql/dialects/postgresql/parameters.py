@@ -47,8 +47,8 @@ async def run_statement(
     """Run a statement with its parameters."""
     from sqlalchemy import text
 
-    types = await _parameter_types(connection, catalog, statement)
-    texts = {name: _parameter_text(name, value, types[name]) for name, value in values.items()}
+    types = await parameter_types(connection, catalog, statement)
+    texts = {name: parameter_text(name, value, types[name]) for name, value in values.items()}
     sink = first_rows.sink_of(connection)
     if sink is not None and statement.is_select:
         await postgresql_reads.read(connection, statement, types, texts, sink)
@@ -99,7 +99,7 @@ def quoted_name(name: str) -> str:
     return ".".join(f'"{part}"' for part in name.split("."))
 
 
-async def _parameter_types(
+async def parameter_types(
     connection: "AsyncConnection", catalog: TypeCatalog, statement: Statement
 ) -> dict[str, PostgresqlType]:
     """Ask the server for the type of each parameter, without running the statement.
@@ -129,7 +129,8 @@ def _is_whole_operand(preceding: str) -> bool:
     return last.isalpha() or last in "(,"
 
 
-def _parameter_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
+def parameter_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
+    """Return the string form of a parameter, or raise a data error with the fix."""
     try:
         return as_text(name, value, type_)
     except StepError as error:

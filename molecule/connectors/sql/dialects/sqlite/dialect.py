@@ -46,7 +46,8 @@ _ATTACH_REJECTED: Final = (
     "belong to the node"
 )
 _NUMERIC_TYPE_PARTS: Final = ("INT", "REAL", "FLOA", "DOUB", "NUM", "DEC")
-_OTHER_AFFINITY_PARTS: Final = ("CHAR", "CLOB", "TEXT", "BLOB", "REAL", "FLOA", "DOUB", "ANY")
+_TEXT_TYPE_PARTS: Final = ("CHAR", "CLOB", "TEXT")
+_OTHER_AFFINITY_PARTS: Final = (*_TEXT_TYPE_PARTS, "BLOB", "REAL", "FLOA", "DOUB", "ANY")
 
 
 class Sqlite(Dialect):
@@ -177,12 +178,8 @@ class Sqlite(Dialect):
         values: Mapping[str, Any],
         limit: int | None = None,
     ) -> first_rows.Result:
-        """Run a statement. A number that SQLite cannot hold is sent as its digits."""
-        converted = {
-            name: str(value) if isinstance(value, decimal.Decimal) else value
-            for name, value in statement_values(values, exact_fractions=False).items()
-        }
-        return await first_rows.execute(connection, statement.render(), converted, limit)
+        """Run a statement with its parameters."""
+        return await first_rows.execute(connection, statement.render(), parameters(values), limit)
 
     async def call(
         self,
@@ -206,6 +203,8 @@ class Sqlite(Dialect):
         value = check_storable(name, restore_bytes(value) if "BLOB" in declared else value)
         if isinstance(value, int) and value not in INT64:
             value = str(value)
+        if isinstance(value, float) and any(part in declared for part in _TEXT_TYPE_PARTS):
+            return repr(value)  # SQLite would keep only 15 digits.
         is_number = any(word in declared for word in _NUMERIC_TYPE_PARTS)
         if is_number and value in ("Infinity", "-Infinity"):
             return float(value)
@@ -246,6 +245,14 @@ class Sqlite(Dialect):
         if "disk" in message or "I/O" in message or "unable to open" in message:
             return transient_error(message, "storage", sent=committing)
         return statement_error(message)
+
+
+def parameters(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert a statement's parameters. A number that SQLite cannot hold is sent as its digits."""
+    return {
+        name: str(value) if isinstance(value, decimal.Decimal) else value
+        for name, value in statement_values(values, exact_fractions=False).items()
+    }
 
 
 async def _set_timeout(connection: "AsyncConnection", remaining_s: float) -> None:

@@ -12,7 +12,8 @@ DECLARED_TYPE: Final = """
     CONCAT(TYPE_NAME({0}.system_type_id), CASE
         WHEN TYPE_NAME({0}.system_type_id) IN ('decimal', 'numeric', 'money', 'smallmoney')
             THEN CONCAT('(', {0}.precision, ',', {0}.scale, ')')
-        WHEN TYPE_NAME({0}.system_type_id) LIKE '%datetime%' THEN CONCAT('(', {0}.scale, ')')
+        WHEN TYPE_NAME({0}.system_type_id) LIKE '%datetime%'
+            OR TYPE_NAME({0}.system_type_id) = 'time' THEN CONCAT('(', {0}.scale, ')')
         WHEN {0}.max_length < 0 THEN ''
         WHEN TYPE_NAME({0}.system_type_id) IN ('nchar', 'nvarchar')
             THEN CONCAT('(', {0}.max_length / 2, ')')

@@ -4,12 +4,16 @@ Invariant: a source's type name is only looked up. No part of it but digits reac
 """
 
 import re
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Mapping
+from enum import StrEnum
+from functools import lru_cache, reduce
+from typing import Final, NamedTuple
 
 from molecule.connectors.sql.dialects.value_conversion import INT64
 from molecule.connectors.sql.encoded_bytes import EncodedBytes
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.model import field_types
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 
 class Spellings(NamedTuple):
@@ -61,22 +65,89 @@ _POSTGRESQL_LENGTH_MAX: Final = 10_485_760
 _MYSQL_DIGITS_MAX: Final = 65
 _MYSQL_SCALE_MAX: Final = 30
 _SQLITE_DIGITS_MAX: Final = 15
+_SECOND_DIGITS_MAX: Final = 6
 
 
-def type_of(declared: str, values: Iterable[Any]) -> Spellings:
-    """Return the type that holds a column, given its type at the source if that is known."""
-    return _from_declared(declared.lower()) or _from_values(values)
+class Guess(StrEnum):
+    """A type that is inferred from values."""
+
+    NULL = "null"
+    BOOLEAN = "boolean"
+    INTEGER = "integer"
+    LARGE_INTEGER = "large integer"
+    """A 64-bit integer that a float would round."""
+    FRACTION = "fraction"
+    LONG_NUMBER = "long number"
+    BYTES = "bytes"
+    TEXT = "text"
+    MIXED = "mixed"
+    JSON = "json"
+
+    @property
+    def spellings(self) -> Spellings:
+        """The type of a column for such values."""
+        return _GUESSED[self]
 
 
-def _from_declared(declared: str) -> Spellings | None:
+_GUESSED: Final = {
+    Guess.NULL: _UNKNOWN,
+    Guess.BOOLEAN: _BOOLEAN,
+    Guess.INTEGER: _BIGINT,
+    Guess.LARGE_INTEGER: _BIGINT,
+    Guess.FRACTION: _FRACTION,
+    Guess.LONG_NUMBER: _LONG_NUMBER,
+    Guess.BYTES: _BYTES,
+    Guess.TEXT: _TEXT,
+    Guess.MIXED: _UNKNOWN,
+    Guess.JSON: _JSON,
+}
+_NUMBERS: Final = frozenset({Guess.INTEGER, Guess.LARGE_INTEGER, Guess.FRACTION, Guess.LONG_NUMBER})
+_BY_CLASS: Final[Mapping[type, Guess]] = {
+    type(None): Guess.NULL,
+    bool: Guess.BOOLEAN,
+    float: Guess.FRACTION,
+    bytes: Guess.BYTES,
+    EncodedBytes: Guess.BYTES,
+    dict: Guess.JSON,
+    list: Guess.JSON,
+}
+
+
+def guess(column: Column) -> Guess:
+    """Return the type that holds all values of a column."""
+    classes = set(map(type, column.values))
+    guesses = {_BY_CLASS.get(one, Guess.TEXT) for one in classes - {int, ExactNumber}}
+    if int in classes:
+        integers = [value for value in column.values if type(value) is int]
+        guesses |= {_number(str(min(integers))), _number(str(max(integers)))}
+    if ExactNumber in classes:
+        guesses |= {_number(value) for value in column.values if type(value) is ExactNumber}
+    return reduce(combine, guesses, Guess.NULL)
+
+
+def combine(first: Guess, second: Guess) -> Guess:
+    """Return the narrowest type that holds both. The order of combining does not matter."""
+    both = {first, second} - {Guess.NULL}
+    if len(both) <= 1:
+        return next(iter(both), Guess.NULL)
+    if not both <= _NUMBERS:
+        return Guess.JSON if Guess.JSON in both else Guess.MIXED
+    return (both - {Guess.INTEGER}).pop() if Guess.INTEGER in both else Guess.LONG_NUMBER
+
+
+@lru_cache(maxsize=1_024)
+def from_declared(declared: str) -> Spellings | None:
+    """Return the type that holds the values of a source's type, if that is a known one."""
+    declared, parsed = declared.lower(), field_types.parse(declared)
+    if parsed.family.startswith("time") and (parsed.size or 0) > _SECOND_DIGITS_MAX:
+        return _TEXT
+    if parsed.family is field_types.Family.DECIMAL and parsed.size and "(" in declared:
+        return _decimal(parsed.size, parsed.scale)
     if declared.endswith("[]"):
-        element = _from_declared(declared.rstrip("[]"))
+        element = from_declared(declared.rstrip("[]"))
         return element and _JSON._replace(postgresql=f"{element.postgresql}[]")
     name = _MODIFIERS.sub("", declared, count=1)
-    modifiers = _MODIFIERS.search(declared)
-    size, scale = (int(modifiers[1]), int(modifiers[2] or 0)) if modifiers else (0, 0)
-    if size and name in ("numeric", "decimal"):
-        return _decimal(size, scale)
+    size = parsed.size or 0
     if name in ("varchar", "character varying") and 0 < size <= _POSTGRESQL_LENGTH_MAX:
         # MySQL limits the total length of a table's VARCHAR columns.
         return _TEXT._replace(postgresql=f"varchar({size})")
@@ -95,27 +166,8 @@ def _decimal(digits: int, scale: int) -> Spellings:
     )
 
 
-def _from_values(values: Iterable[Any]) -> Spellings:
-    found = set(map(_from_value, values)) - {None}
-    if _JSON in found:
-        return _JSON
-    if found and found <= {_BIGINT, _FRACTION, _LONG_NUMBER}:
-        return next(one for one in (_LONG_NUMBER, _FRACTION, _BIGINT) if one in found)
-    return (found.pop() if len(found) == 1 else None) or _UNKNOWN
-
-
-def _from_value(value: Any) -> Spellings | None:
-    match value:
-        case None:
-            return None
-        case bool():
-            return _BOOLEAN
-        case int() | ExactNumber():
-            digits = str(value)
-            is_integer = digits.lstrip("-").isdecimal() and len(digits) <= len(str(INT64.start))
-            return _BIGINT if is_integer and int(digits) in INT64 else _LONG_NUMBER
-        case float():
-            return _FRACTION
-        case bytes() | EncodedBytes():
-            return _BYTES
-    return _JSON if isinstance(value, dict | list) else _TEXT
+def _number(digits: str) -> Guess:
+    is_integer = digits.lstrip("-").isdecimal() and len(digits) <= len(str(INT64.start))
+    if not is_integer or int(digits) not in INT64:
+        return Guess.LONG_NUMBER
+    return Guess.INTEGER if abs(int(digits)) <= SAFE_INTEGER_MAX else Guess.LARGE_INTEGER

@@ -1,0 +1,32 @@
+"""List the classes that write to and alter the tables of each database."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from molecule.connectors.sql.batches.mysql_writes import MysqlWriter
+from molecule.connectors.sql.batches.postgresql_writes import PostgresqlWriter
+from molecule.connectors.sql.batches.sqlite_writes import SqliteWriter
+from molecule.connectors.sql.batches.table_writer import OracleWriter, TableWriter
+from molecule.connectors.sql.dialects.base import Dialect
+from molecule.connectors.sql.dialects.mysql.dialect import Mysql
+from molecule.connectors.sql.dialects.oracle.dialect import Oracle
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
+from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
+from molecule.connectors.sql.schema.mysql_editor import MysqlEditor
+from molecule.connectors.sql.schema.postgresql_editor import PostgresqlEditor
+from molecule.connectors.sql.schema.sqlite_editor import SqliteEditor
+from molecule.connectors.sql.schema.table_editor import TableEditor
+
+WRITERS: Final[Mapping[type[Dialect], type[TableWriter]]] = {
+    Postgresql: PostgresqlWriter,
+    Mysql: MysqlWriter,
+    Sqlite: SqliteWriter,
+    Oracle: OracleWriter,
+    SqlServer: TableWriter,
+}
+EDITORS: Final[Mapping[type[Dialect], type[TableEditor]]] = {
+    Postgresql: PostgresqlEditor,
+    Mysql: MysqlEditor,
+    Sqlite: SqliteEditor,
+}

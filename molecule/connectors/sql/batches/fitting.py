@@ -1,0 +1,140 @@
+"""Fit rows to the columns of their table: match the names, and check and convert the values."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any
+
+from molecule.component.batches.contract import refuse_rows
+from molecule.connectors.sql.batches import tables
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.value_conversion import json_text
+from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
+from molecule.connectors.sql.schema import column_names
+from molecule.connectors.sql.schema.precision import Precision
+from molecule.expression.expression import data_error
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
+from molecule.model.field_types import FieldTypes
+
+
+@dataclass(slots=True)
+class TableWrite:
+    """The open transaction of a write, and how its rows are made to fit."""
+
+    writer: TableWriter
+    match_fields: Sequence[str] = ()
+    ignores: bool = False
+    """Whether fields without a column are left out."""
+    may_round: bool = False
+    json_columns: Collection[str] = ()
+    """Columns that were created for JSON, which MariaDB and SQLite treat much like text."""
+    notes: Sequence[str] = ()
+    _ignored: dict[str, None] = field(default_factory=dict)
+
+    def detail(self, *summary: str) -> str:
+        """Return the text for the step's timeline."""
+        ignored = [f"ignored columns: {', '.join(self._ignored)}"] if self._ignored else []
+        return "; ".join((*summary, *self.notes, *ignored))
+
+    @property
+    def match(self) -> list[str]:
+        """The columns of the `match` fields."""
+        return self.columns_of(self.match_fields)
+
+    def columns_of(self, fields: Sequence[str]) -> list[str]:
+        """Return the column of each field, or raise a data error."""
+        resolved = column_names.resolve(fields, self.writer.columns)
+        for name in fields:
+            if name not in resolved:
+                raise self._no_column(name)
+        return [resolved[name] for name in fields]
+
+    def fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
+        """Return one row by column, converted for a single statement."""
+        row, fitted, writer = marked_row(row, types), {}, self.writer
+        for source, name in self._resolve(row).items():
+            value, limit = row[source], self._limit(name)
+            if limit is not None and (error := limit.error(name, value)):
+                raise error
+            if name in self.json_columns:
+                value = _as_json(name, value)
+            fitted[name] = writer.dialect.value(name, value, writer.columns[name])
+        return fitted
+
+    async def fit(self, rows: Rows) -> TableRows:
+        """Return rows converted for the writer, or raise an error with all that do not fit."""
+        return await tables.computed(len(rows), partial(self._fit, rows))
+
+    def _fit(self, rows: Rows) -> TableRows:
+        refused: Refusals = {}
+
+        def convert(name: str, column: Column) -> Column:
+            if limit := self._limit(name):
+                refused.update(limit.errors(name, column) | refused)
+            if name in self.json_columns:
+                as_json = partial(_as_json, name)
+                column = Column(tables.converted_values(column.values, as_json, refused))
+            if converter := self.writer.converter(name, column):
+                column = Column(tables.converted_values(column.values, converter, refused))
+            return column
+
+        fitted = self._by_column(rows, refused).converted(convert)
+        if refused:
+            raise refuse_rows(refused)
+        return fitted
+
+    def _by_column(self, rows: Rows, refused: Refusals) -> TableRows:
+        if rows.columns is not None:
+            try:
+                names = self._resolve(rows.columns)
+            except StepError as error:
+                raise refuse_rows(dict.fromkeys(range(len(rows)), error)) from None
+            given = rows.columns
+            return TableRows(len(rows), {names[at]: marked_column(given[at]) for at in names})
+        whole, numbers = rows.as_column(), dict[tuple[str, ...], int]()
+        shapes = [numbers.setdefault(tuple(row), len(numbers)) for row in whole.values]
+        failed: Refusals = {}
+        resolved = [each or {} for each in tables.converted_values(numbers, self._resolve, failed)]
+        refused.update({at: failed[shape] for at, shape in enumerate(shapes) if shape in failed})
+        columns: dict[str, Column] = {}
+        present: dict[str, list[bool]] = {}
+        for source, name in dict.fromkeys(pair for each in resolved for pair in each.items()):
+            has_field = [each.get(source) == name for each in resolved]
+            column, mask = (
+                marked_column(whole.field(source)),
+                list(map(has_field.__getitem__, shapes)),
+            )
+            if name in columns:  # Other rows spell the field in another case.
+                cells = zip(mask, column.values, columns[name].values, strict=True)
+                column = Column([new if has else old for has, new, old in cells])
+                mask = list(map(any, zip(mask, present[name], strict=True)))
+            columns[name], present[name] = column, mask
+        return TableRows(
+            len(rows), columns, {at: has for at, has in present.items() if not all(has)}
+        )
+
+    def _resolve(self, fields: Collection[str]) -> dict[str, str]:
+        """Return the columns of a row's fields. A row without any fails instead of vanishing."""
+        resolved = column_names.resolve(fields, self.writer.columns)
+        for name in fields if len(resolved) < len(fields) else ():
+            if name not in resolved:
+                if not (self.ignores and resolved) or name in self.match_fields:
+                    raise self._no_column(name)
+                self._ignored[name] = None
+        return resolved
+
+    def _no_column(self, name: str) -> StepError:
+        fix = "add the column, or rename or remove the field"
+        if similar := column_names.similar_names(name, self.writer.columns):
+            fix = f"its case makes it ambiguous with {' and '.join(similar)}, so rename the field"
+        return data_error(f"{name}: the table has no such column; {fix}", field=name)
+
+    def _limit(self, name: str) -> Precision | None:
+        return None if self.may_round else self.writer.precision_of(self.writer.columns[name])
+
+
+def _as_json(name: str, value: Any) -> str | None:
+    return None if value is None else json_text(name, value)

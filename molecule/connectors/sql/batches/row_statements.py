@@ -1,0 +1,57 @@
+"""Build the statements that write one row, for drivers with positional parameters."""
+
+# ruff: noqa: S608  # The statements contain only quoted names.
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
+from operator import itemgetter
+from typing import Any, Final
+
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.batches.table_writer import TableWriter
+from molecule.connectors.sql.batches.tables import quoted, quoted_table
+
+Attempts = Sequence[tuple[str, Any]]
+"""The statements of one row with their parameters. They run until one has matched a row."""
+_DELETED_KEYS_MAX: Final = 200
+"""The keys per DELETE statement. SQLite limits the depth of a condition."""
+
+
+def writes(
+    writer: TableWriter, rows: TableRows, match: Sequence[str], mark: str
+) -> Iterator[Attempts]:
+    """Yield the statements that upsert each row, or insert it if `match` is empty."""
+    target = quoted_table(writer.connection, writer.table)
+
+    @cache
+    def statements(names: tuple[str, ...]) -> tuple[str, Callable[[Any], Any], str]:
+        rest = [name for name in names if name not in match] or names
+        changes, same = _equal(writer, rest, mark), _equal(writer, match, mark)
+        return (
+            f"UPDATE {target} SET {', '.join(changes)} WHERE {' AND '.join(same)}",
+            itemgetter(*map(names.index, (*rest, *match))),
+            f"INSERT INTO {target} ({quoted(writer.connection, *names)}) VALUES ({marks(names)})",
+        )
+
+    def marks(names: Sequence[str]) -> str:
+        return ", ".join([mark] * len(names))
+
+    for names, values in rows.each():
+        update, for_update, insert = statements(names)
+        yield ((update, for_update(values)), (insert, values)) if match else ((insert, values),)
+
+
+def deletes(
+    writer: TableWriter, keys: TableRows, mark: str, size: int = _DELETED_KEYS_MAX
+) -> Iterator[Attempts]:
+    """Yield statements that delete the rows of `size` keys each."""
+    target, listed = quoted_table(writer.connection, writer.table), list(keys.tuples())
+    same = " AND ".join(_equal(writer, list(keys.columns), mark))
+    for start in range(0, len(listed), size):
+        some = listed[start : start + size]
+        values = tuple(value for key in some for value in key)
+        yield ((f"DELETE FROM {target} WHERE {' OR '.join([same] * len(some))}", values),)
+
+
+def _equal(writer: TableWriter, names: Sequence[str], mark: str) -> list[str]:
+    return [f"{quoted(writer.connection, name)} = {mark}" for name in names]

@@ -1,0 +1,153 @@
+"""The `TableWriter` base class, whose portable statements each database may replace."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row
+from molecule.connectors.sql.dialects.value_conversion import modifiers
+from molecule.connectors.sql.rows import table_clause
+from molecule.connectors.sql.schema import precision
+from molecule.connectors.sql.schema.precision import Precision
+from molecule.connectors.sql.statement import Statement
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+Refusals = dict[int, StepError]
+"""The error of each refused row, by its index."""
+_VALUES_MAX: Final = 1_000
+"""The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
+building the statement blocks the event loop.
+"""
+
+
+@dataclass(frozen=True)
+class TableWriter:
+    """Writes rows in an open transaction. For a process's own statement, `table` is empty.
+
+    The `find_` methods try each row in order, and their transaction is always rolled back. If they
+    return nothing, the engine finds the bad rows by dividing the batch.
+    """
+
+    dialect: Dialect
+    connection: "AsyncConnection"
+    table: str
+    columns: Mapping[str, ColumnType]
+
+    def precision_of(self, declared: ColumnType) -> Precision | None:
+        """Return the limit of a column type that would round or truncate without an error."""
+        return named_precision(declared)
+
+    def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:  # noqa: ARG002
+        """Return the function that converts a column's values for `write`, if they need one."""
+        return partial(self.dialect.value, name, declared=self.columns[name])
+
+    async def can_roll_back(self, statement: Statement | None = None) -> bool:  # noqa: ARG002
+        """Return whether a rollback is certain to undo writes to the table, or a statement."""
+        return True
+
+    async def write(self, rows: TableRows, match: Sequence[str]) -> None:
+        """Upsert converted rows in order, or insert them if `match` is empty."""
+        listed = [dict(zip(*row, strict=True)) for row in rows.each()]
+        if match:
+            for row in listed:
+                await self.upsert_row(row, match)
+            return
+        for run in rows.runs((), list(rows.present)):
+            await self._insert(listed[run.start : run.stop])
+
+    async def _insert(self, rows: list[dict[str, Any]]) -> None:
+        insert, size = table_clause(self.table, rows[0]).insert(), _VALUES_MAX // len(rows[0]) or 1
+        for start in range(0, len(rows), size):
+            some = rows[start : start + size]
+            if bound_row(some[0]) is not some[0]:
+                for row in some:
+                    await self.connection.execute(insert.values(bound_row(row)))
+            elif self.connection.dialect.supports_multivalues_insert:
+                await self.connection.execute(insert.values(some))
+            else:
+                await self.connection.execute(insert, some)
+
+    async def delete(self, keys: TableRows) -> None:
+        """Delete the rows that equal one of the converted `keys` in all of its columns."""
+        for key in keys.each():
+            await self.delete_row(dict(zip(*key, strict=True)))
+
+    async def execute(self, statement: Statement, rows: Rows) -> None:
+        """Run a statement for each row of parameters."""
+        for values in rows.values():
+            await self.dialect.run_statement(self.connection, statement, values)
+
+    async def find_refused_writes(
+        self, _rows: TableRows, _match: Sequence[str], _cause: StepError, /
+    ) -> Refusals:
+        """Return the rows for which `write` fails."""
+        return {}
+
+    async def find_refused_deletes(self, _keys: TableRows, /) -> Refusals:
+        """Return the keys for which `delete` fails."""
+        return {}
+
+    async def find_refused_executions(self, _statement: Statement, _rows: Rows, /) -> Refusals:
+        """Return the rows for which `execute` fails."""
+        return {}
+
+    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        """Update the matching rows and return their number, or insert the row and return 0."""
+        from sqlalchemy import func, select
+
+        target, row, execute = (
+            table_clause(self.table, row),
+            bound_row(row),
+            self.connection.execute,
+        )
+        where = [target.c[name] == row[name] for name in match]
+        rest = {name: value for name, value in row.items() if name not in match}
+        count = (await execute(target.update().where(*where).values(rest or dict(row)))).rowcount
+        if count < 0:  # The server reported no count, as SQL Server does after SET NOCOUNT ON.
+            matching = select(func.count()).select_from(target).where(*where)
+            count = (await execute(matching)).scalar_one()
+        if count == 0:
+            await execute(target.insert().values(dict(row)))
+        return count
+
+    async def delete_row(self, key: Mapping[str, Any]) -> int:
+        """Delete the rows that have the converted values of `key`, and return their number."""
+        target = table_clause(self.table, key)
+        where = [target.c[name] == value for name, value in bound_row(key).items()]
+        return max((await self.connection.execute(target.delete().where(*where))).rowcount, 0)
+
+    async def driver(self) -> Any:
+        """Return the driver's own connection."""
+        return (await self.connection.get_raw_connection()).driver_connection
+
+
+class OracleWriter(TableWriter):
+    """The `TableWriter` for Oracle."""
+
+    def precision_of(self, declared: str) -> Precision | None:
+        """Return the limit of a type. A DATE includes the time in whole seconds."""
+        return precision.time(declared, 0) if declared == "date" else named_precision(declared)
+
+
+def named_precision(declared: str) -> Precision | None:
+    """Return the limit of a lower-case type whose name means the same in most databases."""
+    kind, (size, scale) = declared.partition("(")[0].partition(" ")[0], modifiers(declared)
+    match kind:
+        case "decimal" | "numeric" | "number" | "money" | "smallmoney" if scale is not None:
+            return precision.decimal(declared, scale, size)
+        case "real" | "binary_float" | "float" | "double" | "binary_double":
+            return precision.floating(declared, is_single=kind in ("real", "binary_float"))
+        case "date":
+            return precision.date(declared)
+        case "char" | "nchar" | "varchar" | "nvarchar" if size is not None:
+            return precision.text(declared, size, is_padded="var" not in kind)
+    if "time" in kind and size is not None:
+        return precision.time(declared, size, has_date=kind != "time")
+    return None

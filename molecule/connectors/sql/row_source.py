@@ -1,0 +1,135 @@
+"""Determine the rows that documents write, from a step's `values` and `match`."""
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from molecule.component.batches.mapping import evaluate_column, map_rows
+from molecule.component.batches.result_types import mapped_types
+from molecule.component.config import Config
+from molecule.component.contract import StepContext
+from molecule.connectors.sql.batches import tables
+from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
+from molecule.connectors.sql.encoded_bytes import binary_types, mark_bytes, may_have_bytes
+from molecule.connectors.sql.schema import column_names
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import InvalidConfig
+from molecule.model.field_types import FieldTypes, unnest
+from molecule.model.type_inheritance import inherited_types
+
+Row = dict[str, Any]
+_Cell = TypeVar("_Cell")
+
+
+class RowSource:
+    """Builds rows for one document, or for a batch if all of its rows are certainly valid."""
+
+    def __init__(self, config: Config, *, has_match: bool = True) -> None:
+        named = dict.fromkeys(config.texts("match") if has_match else ())
+        self.match = tuple(check_column_name(name, "match") for name in named)
+        self._values, self._expression = None, None
+        if config.has("values") and config.is_one_expression("values"):
+            self._expression = config.expression("values")
+        elif config.has("values"):
+            self._values = config.expressions("values")
+        if has_match and not self.match:
+            raise InvalidConfig("match: must name at least one column")
+        if self._values and not set(self.match) <= set(self._as_in_match(dict(self._values.items))):
+            raise InvalidConfig("match: each of its columns must also be in values")
+
+    def rows(self, document: Document, context: StepContext) -> tuple[Row | list[Row], FieldTypes]:
+        """Return the document's row or list of rows with their types, or raise a data error."""
+        value, types = self._evaluate(document, context)
+        rows = list(map(self._checked, value)) if isinstance(value, list) else self._checked(value)
+        return rows, types
+
+    def key(self, document: Document, context: StepContext) -> tuple[Row, FieldTypes]:
+        """Return the values of the `match` columns with their types, or raise a data error."""
+        value, types = self._evaluate(document, context)
+        row = self._with_key(value if isinstance(value, dict) else {})
+        return {name: row[name] for name in self.match}, types
+
+    def describe(self, row: Mapping[str, Any]) -> str:
+        """Return a row's `match` values as a readable string."""
+        return " ".join(f"{name}={row[name]}" for name in self.match)
+
+    def rows_of_batch(self, batch: Rows, context: StepContext) -> Rows | None:
+        """Return the rows of a batch, or None if `rows` must check each document."""
+        rows = self._evaluate_batch(batch, context)
+        if rows is None or self._key_columns(rows) is None:
+            return None
+        is_valid = all(names and all(map(is_column_name, names)) for names in tables.shapes(rows))
+        return rows if is_valid else None
+
+    def keys_of_batch(self, batch: Rows, context: StepContext) -> Rows | None:
+        """Return the keys of a batch, or None if `key` must check each document."""
+        rows = self._evaluate_batch(batch, context)
+        columns = None if rows is None else self._key_columns(rows)
+        return None if columns is None else batch.with_columns(columns)
+
+    def _evaluate(self, document: Document, context: StepContext) -> tuple[Any, FieldTypes]:
+        value, types = document.value, document.types
+        if self._expression is not None:
+            value = self._expression.value(document, context.names)
+            copied = unnest(types.get(self._expression.copied_field or "", ""))
+            types = copied or inherited_types(document.value, types, value)
+        elif self._values is not None:
+            value = self._values.values(document, context.names)
+            types = mapped_types(self._values, document, value, context.names)
+        if (
+            value is not document.value
+            and (marked := mark_bytes(value, document.value)) is not value
+        ):
+            value, types = marked, {**types, **binary_types(marked)}
+        return value, self._as_in_match(dict(types)) if types else types
+
+    def _evaluate_batch(self, rows: Rows, context: StepContext) -> Rows | None:
+        if (self._expression or self._values) and may_have_bytes(rows):
+            return None
+        if self._expression is not None:
+            column, errors = evaluate_column(self._expression, rows, context.names)
+            if errors:
+                return None
+            rows = rows.with_typed_values(column.values, list(map(unnest, column.value_types())))
+        elif self._values is not None:
+            outcome = map_rows(self._values, rows, context.names)
+            if outcome.errors:
+                return None
+            rows = outcome.rows
+        if rows.columns is not None:
+            return rows.with_columns(self._as_in_match(dict(rows.columns)))
+        return rows if set(map(type, rows.values())) == {dict} else None
+
+    def _key_columns(self, rows: Rows) -> dict[str, Column] | None:
+        columns = {}
+        for name in self.match:
+            column = rows.columns.get(name) if rows.columns else rows.as_column().field(name)
+            if column is None or None in column.values:
+                return None
+            columns[name] = column
+        return columns
+
+    def _checked(self, value: Any) -> Row:
+        if not isinstance(value, dict) or not value:
+            raise data_error("the document has no fields to write", field="values")
+        for name in value:
+            if not is_column_name(name):
+                message = f"{name!r} is not a valid column name; rename or remove the field"
+                raise data_error(message, field=name)
+        return self._with_key(value)
+
+    def _with_key(self, row: Row) -> Row:
+        row = self._as_in_match(row)
+        for name in self.match:
+            if row.get(name) is None:
+                raise data_error(f"{name}: this match column has no value", field=name)
+        return row
+
+    def _as_in_match(self, fields: dict[str, _Cell]) -> dict[str, _Cell]:
+        """Rename the fields that `match` spells in another case."""
+        if all(map(fields.__contains__, self.match)):
+            return fields
+        names = {field: name for name, field in column_names.resolve(self.match, fields).items()}
+        return {names.get(field, field): cell for field, cell in fields.items()}
