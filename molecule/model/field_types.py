@@ -82,8 +82,8 @@ _FORMS: Final = {
     Family.DECIMAL: r"-?(0|[1-9]\d*)(\.\d+)?",
     Family.DATE: _DATE,
     Family.TIME: _TIME,
-    Family.TIMESTAMP: f"{_DATE}T{_TIME}",
-    Family.TIMESTAMP_WITH_ZONE: rf"{_DATE}T{_TIME}(Z|[-+]\d\d:\d\d)",
+    Family.TIMESTAMP: f"{_DATE}[T ]{_TIME}",
+    Family.TIMESTAMP_WITH_ZONE: rf"{_DATE}[T ]{_TIME}(Z|[-+]\d\d:\d\d)",
     Family.UUID: r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}",
 }
 _CLASSES: Final[Mapping[Family, tuple[type, ...]]] = {

@@ -1,6 +1,6 @@
 """The `sql.call` operation, which calls a stored function or procedure."""
 
-from typing import Any, Final
+from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -10,8 +10,9 @@ from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
 from molecule.connectors.sql.encoded_bytes import mark_bytes
-from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, read_rows, shape_output
+from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import parameter_values
+from molecule.connectors.sql.typed_rows import read_typed_rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -111,12 +112,14 @@ class SqlCall:
             if self._exactly_once and not await client.claim_effect_key(
                 connection, call.effect_key
             ):
-                rows: list[dict[str, Any]] | None = await stored_results.load_result(
+                stored = await stored_results.load_result(
                     client.dialect, connection, call.effect_key
                 )
-                return Reply(shape_output(rows or [], self._rows), "already done")
+                return Reply(shape_output(stored or [], self._rows), "already done")
             result = await client.dialect.call(connection, self._routine, request.body)
-            rows = await read_rows(result, client.dialect, rows_max=client.rows_max)
+            rows = await read_typed_rows(
+                connection, result, client.dialect, rows_max=client.rows_max
+            )
             if rows is None:
                 # Not a `limit` error, which would leave a `once` effect in doubt. This call is
                 # rolled back.
@@ -125,7 +128,9 @@ class SqlCall:
                     error_class=ErrorClass.PERMANENT,
                     error_code="rows_max",
                 )
-            values = shape_output(rows, self._rows)
+            values = shape_output(list(rows), self._rows)
             if self._exactly_once:
-                await stored_results.store_result(client.dialect, connection, call.effect_key, rows)
-        return Reply(values, f"{len(rows)} rows")
+                await stored_results.store_result(
+                    client.dialect, connection, call.effect_key, list(rows)
+                )
+        return Reply(values, f"{len(rows)} rows", types=rows.types)

@@ -14,6 +14,8 @@ from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import NO_TYPES
+from molecule.model.type_inheritance import TypeSource
 
 
 @operation(
@@ -89,7 +91,11 @@ class SqlLookup:
         if self._each:
             value = self._each.value(document, context.names)
             listed = [] if value is NOTHING or value is None else value
-            items = list(map(document.with_value, listed if isinstance(listed, list) else [listed]))
+            source = TypeSource(document.value, document.types)
+            items = [
+                document.with_value(item, source.types_of(item))
+                for item in (listed if isinstance(listed, list) else [listed])
+            ]
         keys = [self._statement.values(item, context) for item in items]
         if not self._key:
             return Request(self._statement.summary, {"keys": keys})
@@ -115,7 +121,8 @@ class SqlLookup:
             except KeyError:
                 break
         values = self._values(request.body, lookups)
-        return Reply(values, lookups.summary, upcoming=tuple(upcoming))
+        types = NO_TYPES if self._key else lookups.types
+        return Reply(values, lookups.summary, upcoming=tuple(upcoming), types=types)
 
     def _values(self, body: Mapping[str, Any], lookups: Lookups) -> tuple[Any, ...]:
         results = [self._result(key, lookups.rows(key)) for key in body["keys"]]

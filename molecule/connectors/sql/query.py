@@ -13,11 +13,13 @@ from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.batches.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
-from molecule.connectors.sql.rows import ROWS, read_rows, shape_output
+from molecule.connectors.sql.rows import ROWS, shape_output
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import NO_TYPES, FieldTypes, parse
 
 _LOOKUP_S_MAX: Final = 1.0
 
@@ -76,6 +78,7 @@ class SqlQuery:
         """Whether the last result was short and quick. The next one is then fetched with fewer
         round trips, and the query runs again as a stream if that result is long.
         """
+        self._streamed_types = NO_TYPES
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
@@ -90,7 +93,9 @@ class SqlQuery:
         builder, values = call.list_builder, request.body
         if builder is None or not self.reads_batches:
             rows = await _read_in_memory(client, self._statement, values, call)
-            return Reply(shape_output(rows, self._rows), f"{len(rows)} rows")
+            return Reply(
+                shape_output(list(rows), self._rows), f"{len(rows)} rows", types=rows.types
+            )
         started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
         try:
             if was_lookup:
@@ -98,12 +103,21 @@ class SqlQuery:
                 few = await _read_at_most(client, self._statement, values, call, limit)
                 if few is not None:
                     count = len(few)
-                    return Reply(tuple(few), f"{count} rows")
+                    return Reply(tuple(few), f"{count} rows", types=self._with_sizes(few.types))
             output, count = await read_all(client, self._statement, values, call, builder=builder)
+            self._streamed_types = builder.types
             return Reply(output, f"{count} rows")
         finally:
             is_short = was_lookup if count is None else count <= builder.size.short_list_max
             self._is_lookup = is_short and time.monotonic() - started_s < _LOOKUP_S_MAX
+
+    def _with_sizes(self, types: FieldTypes) -> FieldTypes:
+        """Add the lengths and scales that PostgreSQL reports only for a streamed result."""
+        return dict(types) | {
+            name: streamed
+            for name, streamed in self._streamed_types.items()
+            if parse(types.get(name, "")) == (parse(streamed).family, None, 0)
+        }
 
     async def _load_changes(
         self, cursor: Cursor, client: Sql, request: Request, call: CallContext
@@ -117,17 +131,18 @@ class SqlQuery:
             output, count = await read_all(
                 client, statement, values, call, builder=call.list_builder, observe=load.observe
             )
+            types = call.list_builder.types
         else:
             rows = await _read_in_memory(client, statement, values, call)
-            output, count = shape_output(rows, self._rows), len(rows)
+            output, count, types = shape_output(list(rows), self._rows), len(rows), rows.types
             if rows:
                 await asyncio.to_thread(lambda: load.observe(Rows.of_values(rows).columns or {}))
-        return Reply(output, f"{count} rows, {await load.finish()}")
+        return Reply(output, f"{count} rows, {await load.finish()}", types=types)
 
 
 async def _read_in_memory(
     client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext
-) -> list[dict[str, Any]]:
+) -> TypedRows:
     rows = await _read_at_most(client, statement, values, call, client.rows_max)
     if rows is None:
         raise too_many_rows(client.rows_max)
@@ -136,7 +151,7 @@ async def _read_in_memory(
 
 async def _read_at_most(
     client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext, limit: int
-) -> list[dict[str, Any]] | None:
+) -> TypedRows | None:
     async with client.read_only(call) as connection:
         result = await client.dialect.run_statement(connection, statement, values, limit + 1)
-        return await read_rows(result, client.dialect, rows_max=limit)
+        return await read_typed_rows(connection, result, client.dialect, rows_max=limit)

@@ -15,18 +15,20 @@ import hashlib
 from collections import deque
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.cursor_values import is_future
 from molecule.connectors.sql.dialects.base import ColumnType
-from molecule.connectors.sql.rows import read_rows, table_clause
+from molecule.connectors.sql.rows import table_clause
+from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
+from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
 
 if TYPE_CHECKING:
@@ -55,6 +57,7 @@ class Row:
     name: bytes
     position: list[Any] | None = None
     """The exact watermark and the key, if the row advances a position by watermark."""
+    types: FieldTypes = field(default_factory=dict, compare=False)
 
 
 class RowSource(Protocol):
@@ -145,7 +148,7 @@ class WatermarkSource:
                 return (), waiting
             due = [*new, *view.up_to(self._order, until)]
             values = await view.rows(due, self._order, self._rows_max, exact=self._order[0])
-        return [self._row(value) for value in values], waiting
+        return [self._row(value, values.types) for value in values], waiting
 
     def position_after(self, taken: Sequence[Row]) -> Any:
         """Return the position after the last of the rows."""
@@ -196,7 +199,8 @@ class WatermarkSource:
             *view.up_to(self._order, self._after),
             view.one_of(key, late[: self._rows_max]),
         ]
-        rows = map(self._row, await view.rows(where, self._order, limit))
+        values = await view.rows(where, self._order, limit)
+        rows = (self._row(value, values.types) for value in values)
         new = [replace(row, position=None) for row in rows if _fingerprint(row) not in self._recent]
         return new[: self._rows_max]
 
@@ -233,10 +237,10 @@ class WatermarkSource:
         )
         return self._row(values[0]).position if values else None
 
-    def _row(self, value: dict[str, Any]) -> Row:
+    def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         watermark, key = (value[name] for name in self._order)
         exact = value.pop(_EXACT_WATERMARK, watermark)
-        return Row(value, key, encode_value(_identity([watermark, key])), [exact, key])
+        return Row(value, key, encode_value(_identity([watermark, key])), [exact, key], types)
 
 
 class ChangeTableSource:
@@ -276,14 +280,14 @@ class ChangeTableSource:
         needed = (self._key, self._mark) if self._mark else (self._key,)
         async with _open_view(self._client, self._table, needed) as view:
             open_ = [view.table.c[self._mark].is_(None)] if self._mark else []
-            values: list[dict[str, Any]] = []
+            values = TypedRows()
             if self._batch_keys:
                 batch_conditions = [*open_, view.one_of(self._key, self._batch_keys)]
                 values = await view.rows(batch_conditions, (self._key,), len(self._batch_keys))
                 self._batch_keys = ()
             values = values or await view.rows(open_, (self._key,), self._rows_max)
             waiting = await view.count(open_) if values else 0
-        rows = [self._row(value) for value in values]
+        rows = [self._row(value, values.types) for value in values]
         unacknowledged = [row for row in rows if _fingerprint(row) in self._taken]
         if unacknowledged:
             # The database became unavailable before these rows were acknowledged, possibly days
@@ -314,9 +318,9 @@ class ChangeTableSource:
                 now = {self._mark: func.current_timestamp()}
                 await connection.execute(table.update().where(these).values(now))
 
-    def _row(self, value: dict[str, Any]) -> Row:
+    def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         # Include the content, because the table may be truncated and its numbering restarted.
-        return Row(value, value[self._key], encode_value(_identity(value)))
+        return Row(value, value[self._key], encode_value(_identity(value)), types=types)
 
 
 async def last_rows(
@@ -408,7 +412,7 @@ class _TableView:
         backwards: bool = False,
         exact: str | None = None,
         only_order: bool = False,
-    ) -> list[dict[str, Any]]:
+    ) -> TypedRows:
         """Return the first matching rows in the given order.
 
         If the driver rounds the column `exact`, each row also has its exact value under
@@ -427,7 +431,8 @@ class _TableView:
             .order_by(*(column.desc() for column in by) if backwards else by)
             .limit(at_most)
         )
-        return await read_rows(result, dialect, rows_max=at_most) or []
+        rows = await read_typed_rows(self.connection, result, dialect, rows_max=at_most)
+        return rows or TypedRows()
 
     async def count(self, where: "Sequence[ColumnElement[bool]]") -> int:
         """Count the matching rows, up to a limit."""

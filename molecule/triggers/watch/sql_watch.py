@@ -168,7 +168,7 @@ class SqlWatch:
 
     def _documents(self, rows: Sequence[Row]) -> list[Document]:
         return [
-            Document(DocumentId(str(at)), row.value, properties=self._facts(row))
+            Document(DocumentId(str(at)), row.value, properties=self._facts(row), types=row.types)
             for at, row in enumerate(rows)
         ]
 

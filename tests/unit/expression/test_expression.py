@@ -197,7 +197,12 @@ def test_a_whole_number_that_cannot_be_held_is_refused_in_the_text(engine: Engin
 def test_no_name_holds_a_secret_or_an_address() -> None:
     environment = Environment("prod", {"site": "A"}, {"crm": {"credential": "env:CRM_TOKEN"}})
     assert environment.expression_value == {"name": "prod", "values": {"site": "A"}}
-    assert set(BOUND) == {field.name for field in fields(Names)} - {"now_ms", "seed", "shared"} | {
+    assert set(BOUND) == {field.name for field in fields(Names)} - {
+        "now_ms",
+        "seed",
+        "shared",
+        "parent_types",
+    } | {
         "variables",
         "properties",
     }

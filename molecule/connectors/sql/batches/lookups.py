@@ -14,10 +14,11 @@ from typing import Any, Final
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.rows import read_rows
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.typed_rows import read_typed_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.field_types import NO_TYPES
 
 _Key = Mapping[str, Any]
 _Rows = list[dict[str, Any]]
@@ -39,6 +40,8 @@ class Lookups:
         self._client, self._statement, self._call = client, statement, call
         self._rows: dict[str, _Rows] = {}
         self._columns: list[str] = []
+        self.types = NO_TYPES
+        """The declared types of the rows' fields."""
         self._queries = self._row_count = 0
         self._size_max = min(_BRANCHES_MAX, _PARAMETERS_MAX // (len(statement.placeholders) or 1))
 
@@ -107,10 +110,12 @@ class Lookups:
             self._call.report_sent(size_bytes=sum(len(str(value)) for value in values.values()))
             result = await dialect.run_statement(connection, statement, values, rows_max + 1)
             columns = list(map(str, result.keys())) if result.returns_rows else []
-            rows = await read_rows(result, dialect, rows_max=rows_max)
+            rows = await read_typed_rows(connection, result, dialect, rows_max=rows_max)
         if rows is None:
             raise too_many_rows(rows_max)
-        return columns, rows
+        if rows:
+            self.types = {**rows.types, **self.types}
+        return columns, list(rows)
 
 
 def _of_same_types(keys: list[_Key]) -> list[_Key]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink
+from molecule.connectors.sql.dialects.result_description import ResultDescription
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, CursorResult
@@ -14,19 +15,6 @@ Result: TypeAlias = "CursorResult[Any] | FirstRows"
 
 SINK_OPTION: Final = "molecule_result_sink"
 """The execution option that holds the `ResultSink` to which a statement's rows are streamed."""
-_MYSQL_TYPES: Final = {
-    1: "smallint",
-    2: "integer",
-    3: "bigint",
-    4: "real",
-    5: "double precision",
-    7: "timestamp with time zone",
-    9: "integer",
-    10: "date",
-    12: "timestamp without time zone",
-    246: "numeric",
-}
-"""The PostgreSQL type that holds every value of a MySQL type code, whether signed or not."""
 
 
 @dataclass(slots=True)
@@ -35,8 +23,15 @@ class FirstRows:
 
     names: Sequence[str]
     rows: Sequence[Any]
+    description: ResultDescription | None = None
     returns_rows = True
     rowcount = -1
+
+    @classmethod
+    def of(cls, result: "CursorResult[Any]", limit: int) -> "FirstRows":
+        """Fetch at most `limit` rows of a result that returns rows."""
+        description = ResultDescription(result)
+        return cls(list(result.keys()), result.fetchmany(limit), description)
 
     def keys(self) -> Sequence[str]:
         """Return the column names."""
@@ -78,7 +73,7 @@ async def execute(
         result = blocking.execute(text(sql), values, execution_options={"stream_results": True})
         if not result.returns_rows:
             return result
-        first = FirstRows(list(result.keys()), result.fetchmany(limit))
+        first = FirstRows.of(result, limit)
         if must_disconnect and len(first.rows) == limit:
             blocking.connection.driver_connection.close()  # type: ignore[union-attr]
             blocking.invalidate()
@@ -108,13 +103,10 @@ async def _stream(
     if not result.returns_rows:
         return
     names = list(map(str, result.keys()))
-    types = [""] * len(names)
-    if connection.dialect.name in ("mysql", "mariadb") and result.cursor is not None:
-        description: Any = result.cursor.description
-        types = [_MYSQL_TYPES.get(column[1], "") for column in description]
+    description = ResultDescription(result)
     try:
         while rows := await connection.run_sync(lambda _: result.fetchmany(PAGE_ROWS)):
-            await sink.add_rows(names, types, rows)
+            await sink.add_rows(names, await description.types(connection, rows), rows)
     except BaseException:
         if must_disconnect:
             driver.close()

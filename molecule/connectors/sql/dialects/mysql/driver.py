@@ -31,6 +31,11 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
             """Return whether the last statement caused warnings."""
             return bool(self._result and self._result.warning_count)
 
+        @property
+        def result_fields(self) -> list[Any]:
+            """Return the columns of the last result, with more detail than a cursor gives."""
+            return getattr(self._result, "fields", [])
+
         async def open(self) -> "TlsCheckingConnection":
             await self._connect()
             return self

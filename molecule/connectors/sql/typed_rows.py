@@ -1,0 +1,36 @@
+"""Read a short result together with the declared types of its columns."""
+
+from typing import TYPE_CHECKING, Any
+
+from molecule.connectors.sql.dialects.base import Dialect
+from molecule.connectors.sql.dialects.first_rows import FirstRows, Result
+from molecule.connectors.sql.rows import read_rows
+from molecule.model.field_types import NO_TYPES, FieldTypes
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+
+class TypedRows(list[dict[str, Any]]):
+    """Rows as document values."""
+
+    types: FieldTypes = NO_TYPES
+
+
+async def read_typed_rows(
+    connection: "AsyncConnection", result: Result, dialect: Dialect, *, rows_max: int
+) -> TypedRows | None:
+    """Return the result's rows, or None if there are more than `rows_max`."""
+    if not result.returns_rows:
+        return TypedRows()
+    first = result if isinstance(result, FirstRows) else FirstRows.of(result, rows_max + 1)
+    fetched = first.rows
+    values = await read_rows(first, dialect, rows_max=rows_max)
+    if values is None:
+        return None
+    rows = TypedRows(values)
+    if first.description is not None:
+        types = await first.description.types(connection, fetched)
+        by_name = dict(zip(map(str, first.names), types, strict=True))
+        rows.types = {name: declared for name, declared in by_name.items() if declared}
+    return rows

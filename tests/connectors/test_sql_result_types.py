@@ -1,0 +1,51 @@
+"""Every way to read a table reports the types of its columns."""
+
+import pytest
+
+from molecule.model.field_types import Family, parse
+from molecule.model.settings.limits import Limits
+from tests.connectors import test_sql_batches
+from tests.fakes.loads import Load
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+database, target = test_sql_batches.database, test_sql_batches.target
+
+QUERY = "connection: db, statement: 'SELECT amount AS total, day, seen, photo FROM t WHERE id > :n'"
+READ = f"id: read, {QUERY}, parameters: {{n: '0'}}"
+SPLIT = "{id: split, type: split, path: $}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "batch_rows", "has_sizes"),
+    [
+        (f"{{type: sql.query, {READ}}}", 1, True),
+        (f"{{type: sql.query, {READ}}}", 100, True),
+        (f"{{type: sql.query, {READ}, rows: all}}, {SPLIT}", 100, False),
+        (f"{{type: sql.lookup, {READ}, match: all}}, {SPLIT}", 100, False),
+    ],
+)
+async def test_a_result_has_the_types_of_its_table(target, steps, batch_rows, has_sizes):
+    await target.run("DROP TABLE t")
+    is_postgresql = "postgres" in target.settings
+    moment, binary, photo = (
+        ("timestamp", "bytea", r"'\xffd8'") if is_postgresql else ("datetime", "blob", "x'ffd8'")
+    )
+    await target.run(
+        f"CREATE TABLE t (id int, amount decimal(10,2), day date, seen {moment}, photo {binary})"
+    )
+    row = f"(1, 9.5, '2026-03-01', '2026-03-01 10:00:00', {photo})"
+    await target.run(f"INSERT INTO t VALUES {row}, {row}, {row}")
+    connections, limits = {"db": ("sql", target.settings)}, Limits(batch_rows=batch_rows)
+    # The second input takes the path for queries whose last result was short.
+    outcome = await Load(f"steps: [{steps}]", connections, {}, {}, limits=limits).outcome()
+    assert len(outcome.documents) == 6, outcome.error
+    for document in outcome.documents:
+        assert {name: parse(kind).family for name, kind in document.types.items()} == {
+            "total": Family.DECIMAL,
+            "day": Family.DATE,
+            "seen": Family.TIMESTAMP,
+            "photo": Family.BINARY,
+        }
+        if has_sizes or not is_postgresql:
+            assert document.types["total"] == "numeric(10,2)"
