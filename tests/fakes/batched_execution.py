@@ -31,7 +31,7 @@ class BatchedExecution(Execution):
         super().__init__(*arguments, **options)
         self.limits = self.limits.model_copy(update={"batch_rows": batch_rows})
         self.documents = InMemoryDocuments()
-        self.documents.contents = self.stored.parts
+        self.documents.contents = self.stored.contents
         self.batch_calls = []
         """Every `RunBatches` so far."""
 

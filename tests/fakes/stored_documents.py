@@ -23,14 +23,14 @@ class StoredParts:
     """The parts of stored documents, by digest."""
 
     def __init__(self) -> None:
-        self.parts: dict[str, bytes] = {}
+        self.contents: dict[str, bytes] = {}
 
     def keep(self, name: str, content: bytes) -> Stored:
         """Split content into small parts and return it as a stored document value."""
         found = []
         for start in range(0, len(content), _PART):
             reference = reference_of(content[start : start + _PART])
-            self.parts[reference.digest] = content[start : start + _PART]
+            self.contents[reference.digest] = content[start : start + _PART]
             found.append(reference)
         return Stored(name, found)
 
@@ -42,7 +42,7 @@ class StoredParts:
         self, step: StepNode, item: ReadParts | RecordRange, *, size: int = 1, until: int = 0
     ) -> Parts | Failure:
         """Read records from a cursor, reopening the document on every call."""
-        content = b"".join(self.parts[part.digest] for part in item.document.value.parts)
+        content = b"".join(self.contents[part.digest] for part in item.document.value.parts)
         reader = PartReader(
             item.document,
             step.component.declared(),
