@@ -58,6 +58,7 @@ from molecule.engine.protocol.events import (
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, StartTimer
+from molecule.engine.recovery import row_identity
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import (
@@ -208,6 +209,7 @@ class Interpreter:
             positions.restore(run, event.position, event.blobs, event.parts)
         else:
             _check_ids(run)
+            row_identity.renew_keys(run)
             if not persistent_variables.start_loading(run):
                 _place_inputs(run)
         environment_values.start(run)
@@ -273,6 +275,8 @@ class Interpreter:
         match event, frame:
             case StepRan(), Local():
                 sequences.on_step_ran(run, frame, event)
+            case BatchesRan(), Local():
+                row_identity.on_matched(run, frame, event)
             case BatchesRan(), Batched():
                 sequences.on_batches_ran(run, frame, event)
             case PartsRead(), Streamed():

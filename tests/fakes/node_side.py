@@ -146,6 +146,8 @@ class NodeSide:
                         continue
                     intent, _ = self.intents[one.effect_key]
                     self.intents[one.effect_key] = (intent, CONFIRMED.get(one.how, "not_done"))
+            case "record_read" | "claim_key_set":  # `LoadHistory` keeps key sets.
+                return w.WordOutcome(applied=True, value="{}")
             case "compare_set":
                 return self._compare(body)
             case "end_attempt":
@@ -181,7 +183,10 @@ class NodeSide:
         assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
         self.ended = body
         if body.state == "COMPLETED":
-            self.baselines.update(self.submitted)
+            held = body.held_back.steps
+            self.baselines.update(
+                one for one in self.submitted.items() if one[0].partition("@")[0] not in held
+            )
         self.steps += [step.step for step in body.steps]
         self.timeline += body.steps
         self.dead_letters += self._separate(body.dead_letters)

@@ -41,13 +41,15 @@ class InputEdit:
     document: str = "0"
     """ID of the input document that gets the new value."""
     repeat: bool = False
-    """With an edited input, allow steps that may have had an effect to run again."""
+    """Use new effect keys, and allow steps that may have had an effect to run again."""
 
     def body(self) -> dict[str, Any]:
         """Return the fields of the request."""
         if self.input is None and self.input_file is None:
+            if self == InputEdit(repeat=True):
+                return {"documents": {}, "repeat": True}
             raise Failure(
-                "--document and --repeat apply only to an edited input",
+                "--document applies only to an edited input",
                 hint="add --input or --input-file",
                 code=ExitCode.WRONG_USAGE,
             )

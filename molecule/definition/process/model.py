@@ -249,6 +249,30 @@ class StateDefinition:
 
 
 @dataclass(frozen=True, slots=True)
+class RowSource:
+    """A step whose rows are matched by content, because the step `writer` relies on their ids."""
+
+    writer: str
+    is_always_list: bool
+    """False if one result for each input is a lookup, which keeps the identity of that input."""
+    combined_by: str = ""
+    """A step before the writer after which single rows can no longer be recognised."""
+
+
+@dataclass(frozen=True, slots=True)
+class RereadPlan:
+    """The steps, by path, that need care if a source is read again; see `rereads.py`."""
+
+    sources: Mapping[str, RowSource] = field(default_factory=dict)
+    renewed: Mapping[str, set[str]] = field(default_factory=dict)
+    """The writes that get new effect keys, each with the steps whose repetition causes that."""
+    keyed: tuple[str, ...] = ()
+    """The writes that need the records of earlier reads."""
+    once: tuple[str, ...] = ()
+    """The `once` steps of a load that a retry must not repeat."""
+
+
+@dataclass(frozen=True, slots=True)
 class ProcessDefinition:
     """A complete process. `connections` and `tables` are the names of those it uses."""
 
@@ -271,6 +295,7 @@ class ProcessDefinition:
     """None if the process uses neither variables nor caches."""
     retries_bodies: bool = True
     """False if no `try` in the process has `retries`."""
+    rereads: RereadPlan = field(default_factory=RereadPlan)
 
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""

@@ -13,6 +13,7 @@ from molecule.config import Limits
 from molecule.definition.process import (
     compensation,
     fast_failover,
+    rereads,
     spread_checks,
     subprocess_calls,
     variables,
@@ -151,6 +152,7 @@ class _ProcessParser:
             reads_parent="parent" in self.reader.engine.read,
             reads_environment="environment" in self.reader.engine.read,
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
+            rereads=rereads.plan(steps),
             state=variables.read(
                 self.root, self.steps, options=options, trigger=trigger, steps=steps
             ),

@@ -120,6 +120,8 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     traits = {
         version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
         version_traits.UNDOES: any(step.undo for step in steps),
+        **{version_traits.ONCE_IN_LOAD + path: True for path in definition.rereads.once},
+        **{version_traits.NEEDS_READS + path: True for path in definition.rereads.keyed},
     }
     return tuple(name for name, applies in traits.items() if applies)
 

@@ -33,14 +33,28 @@ def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
     is_operation = node.kind == "operation"
     if unpacking.pauses(node) or (is_operation and not unpacking.takes_whole_batches(node)):
         return False
-    if is_operation and node.spec.per == "list" and sequence.is_incomplete:
-        run.fail_step(sequence, whole_list_operations.incomplete(node))
+    if node.type == "dedup" and not run.facts.has_key_sets:
+        return False
+    is_whole = is_operation and node.spec.per == "list"
+    if is_whole and (failure := whole_list_operations.incomplete(sequence, node)):
+        run.fail_step(sequence, failure)
     elif _is_block(node) and node.when is None and not block_results.into_field(node):
         blocks.start(run, sequence, node, sequence.documents, DocumentList())
     else:
         sequence.inner = frame = Batched(sequence, node, started_at_ms=run.now_ms)
         proceed(run, frame)
     return True
+
+
+def waits_to_claim(run: Run, sequence: Sequence, *, is_loose: bool) -> bool:
+    """Return True while the long input of a `dedup` step is not committed.
+
+    A new owner could otherwise read the rows in another order, and drop them as duplicates.
+    """
+    is_claim = sequence.steps[sequence.index].type == "dedup" and run.facts.has_key_sets
+    return (
+        is_claim and (is_loose or sequence.documents.has_batches) and run.waits_for_commit(sequence)
+    )
 
 
 def proceed(run: Run, frame: Batched) -> None:
@@ -61,10 +75,19 @@ def proceed(run: Run, frame: Batched) -> None:
     is_shared = step_contexts.share_names(run, sequence, documents)
     names_of = None if is_shared else step_contexts.NameResolver(run, sequence).names
     keeps_parents = run.process.definition.reads_parent
+    key_ends = f"{step_contexts.key_scope(run, node)}/", step_contexts.key_suffix(run, sequence)
     run.call(
         frame,
         RunBatches(
-            call, node, documents, context, is_whole, names_of, frame.failure, keeps_parents
+            call,
+            node,
+            documents,
+            context,
+            is_whole,
+            names_of,
+            frame.failure,
+            keeps_parents,
+            key_ends,
         ),
     )
 
@@ -120,10 +143,26 @@ def _apply(run: Run, frame: Batched, outcome: BatchOutcome) -> bool:
             if node.spec.returns:
                 _return_rows_before(run, frame, outcome, row.document)
             return False
+    if node.type == "dedup":
+        _end_duplicates(run, frame, outcome)
     frame.outputs.extend(outcome.onward)
     for path, documents in outcome.routed.items():
         frame.routed.setdefault(path, DocumentList()).extend(documents)
     return not sequence.dropped
+
+
+def _end_duplicates(run: Run, frame: Batched, outcome: BatchOutcome) -> None:
+    """Keep the rows that `dedup` has dropped from the other paths of the enclosing blocks."""
+    sequence, failed = frame.sequence, {row.document.id for row in outcome.failed}
+    kept = run.lists.ids(outcome.onward)
+    following = next(kept, None)
+    for name in run.lists.ids(sequence.documents.items[frame.next : frame.next + frame.taken]):
+        if name == following:
+            following = next(kept, None)
+        elif name not in failed:
+            step_outcomes.mark_lost(sequence, Document(name, None), is_wanted=True)
+            if sequence.parent is None:
+                return
 
 
 def _return_rows_before(run: Run, frame: Batched, outcome: BatchOutcome, failed: Document) -> None:

@@ -14,7 +14,7 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
-from molecule.engine.flow import compensation
+from molecule.engine.flow import compensation, undelivered_rows
 from molecule.engine.operations import (
     child_executions,
     effects,
@@ -80,6 +80,8 @@ class Committer:
         )
         self._number = 0
         run.progress.committed = max(run.progress.committed, run.progress.checkpointed)
+        run.ready.extend(run.after_commit)
+        run.after_commit.clear()
         waiting, run.waiting = run.waiting, []
         for frame in waiting:
             if frame.node.effect is Effect.ONCE:
@@ -170,6 +172,9 @@ class Committer:
         run.reported_failed = run.documents_failed
         environment_values.release_if_unneeded(run)
         checkpoint = self._checkpoint(run) if is_resumable else None
+        is_held = run.held.reasons and state is ExecutionState.COMPLETED and not run.facts.part_of
+        if is_held:
+            undelivered_rows.record_in_timeline(run)
         is_kept = state is ExecutionState.FAILED and run.facts.keeps_resume_point
         updates, run.unsent = run.unsent, UnsentUpdates()
         return Finish(
@@ -193,6 +198,7 @@ class Committer:
             tuple(run.quoted.items()),
             rows=None if is_resumable or run.load is None else run.load.totals,
             resume_point=self._resume_point(run, failure) if is_kept and failure else None,
+            held=run.held if is_held else None,
         )
 
     def _resume_point(self, run: Run, failure: Failure) -> ResumePoint:

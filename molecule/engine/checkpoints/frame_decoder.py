@@ -74,6 +74,7 @@ class FrameDecoder:
             dropped=tree.get("dropped", False),
             first=tree.get("first"),
         )
+        sequence.unmatched_depth = tree.get("unmatched")
         sequence.is_incomplete = tree.get("lacks", False)
         if self.variables is not None:
             sequence.state_at_start = self.variables.of_step(tree.get("variables"))

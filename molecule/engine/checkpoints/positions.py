@@ -103,6 +103,10 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["may_repeat"] = True
     if run.load is not None:
         tree[load_progress.FIELD] = asdict(run.load)
+    if run.held.reasons:
+        tree["held"] = run.held.encode()
+    if run.key_renewal:
+        tree["key_renewal"] = run.key_renewal
     if run.caught_errors:
         tree["caught_errors"] = run.caught_errors
     if run.written.listed:
@@ -182,6 +186,8 @@ def restore(
     run.documents_failed = tree["documents_failed"]
     if load_progress.FIELD in tree:
         run.load = LoadProgress(**tree[load_progress.FIELD])
+    run.held.add(tree.get("held"))
+    run.key_renewal = tree.get("key_renewal", "")
     run.caught_errors = tree.get("caught_errors", 0)
     if "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])
@@ -274,6 +280,8 @@ class _FrameEncoder:
         }
         if sequence.first != (sequence.documents[0].id if sequence.documents else NO_DOCUMENT):
             tree["first"] = sequence.first
+        if sequence.unmatched_depth is not None:
+            tree["unmatched"] = sequence.unmatched_depth
         if sequence.is_incomplete:
             tree["lacks"] = True
         if sequence.error is not None:

@@ -24,6 +24,7 @@ from molecule.engine.flow import (
     error_catching,
     in_doubt_branches,
     step_outcomes,
+    undelivered_rows,
 )
 from molecule.engine.operations import child_executions, waits
 from molecule.engine.protocol import failures
@@ -207,7 +208,9 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
             return
         if catch is not None and not _all_inputs_returned(run, block):
             run.count_caught(block.node)
-            _start_stage(run, block, catch, _remaining_inputs(run, block), failure)
+            remaining = _remaining_inputs(run, block)
+            undelivered_rows.on_caught(run, block, catch, remaining, failure)
+            _start_stage(run, block, catch, remaining, failure)
             return
         block.failure = failure
         if FINALLY in block.node.paths:
@@ -320,6 +323,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
         if following is not None:
             catch, failed = following
             run.count_caught(block.node, failed.count)
+            undelivered_rows.on_caught(run, block, catch, failed)
             _start_stage(run, block, catch, failed, None)
             return
         if FINALLY in block.node.paths:

@@ -13,7 +13,7 @@ from functools import partial
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.batches.continuations import must_defer
-from molecule.engine.flow import block_results, compensation, in_doubt_branches
+from molecule.engine.flow import block_results, compensation, in_doubt_branches, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import (
@@ -53,6 +53,8 @@ def advance(run: Run, block: Branches) -> None:
     if block.is_copy and not block.active and _merge_detached(run, block):
         return
     if len(block.ended) >= block.node.component.wanted and not block.is_copy:
+        for path in block.active.values():
+            undelivered_rows.on_path_abandoned(run, path)
         run.drop(block.active.values())
         if run.is_in_flight(block.active.values()):
             run.drain(block)
@@ -73,6 +75,7 @@ def on_path_failed(run: Run, block: Branches, name: str, failure: Failure) -> No
     """Record a tolerated path failure; the path is removed once nothing in it is in flight."""
     block.failed[name] = failure
     run.count_caught(block.node)
+    undelivered_rows.on_path_abandoned(run, block.active[name])
     run.drop([block.active[name]])
     run.drain(block)
 

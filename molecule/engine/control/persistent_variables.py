@@ -8,7 +8,7 @@ Invariant: saving starts only when the execution would otherwise complete.
 
 from collections.abc import Iterable
 
-from molecule.engine.flow import compensation, redriven_variables
+from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
 from molecule.engine.state.document_lists import DocumentList, Parents
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import Sequence
@@ -36,7 +36,7 @@ def finish_loading(run: Run, variables: ExecutionVariables) -> None:
 
 def must_save(run: Run, variables: ExecutionVariables) -> bool:
     """Return whether values remain to be saved. A redrive's values are too old for that."""
-    is_unsaved = variables.phase is Phase.RUNNING and bool(variables.current.unsaved)
+    is_unsaved = variables.phase is Phase.RUNNING and bool(_unsaved(run, variables))
     return is_unsaved and not redriven_variables.is_redrive(run)
 
 
@@ -47,7 +47,11 @@ def start_saving(run: Run, variables: ExecutionVariables, result: Iterable[Docum
     run.has_ended = False
     if not run.undoable:
         variables.current.caches.clear()  # The next checkpoint need not store them.
-    _enter(run, variables, Phase.SAVING, sorted(variables.current.unsaved))
+    _enter(run, variables, Phase.SAVING, _unsaved(run, variables))
+
+
+def _unsaved(run: Run, variables: ExecutionVariables) -> list[str]:
+    return sorted(variables.current.unsaved - undelivered_rows.held_variables(run))
 
 
 def _enter(run: Run, variables: ExecutionVariables, phase: Phase, names: Iterable[str]) -> None:

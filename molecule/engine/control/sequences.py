@@ -29,6 +29,7 @@ from molecule.engine.operations import effects, waits
 from molecule.engine.protocol.events import BatchesRan, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunStep, StepNote
+from molecule.engine.recovery import row_identity
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     Batched,
@@ -52,6 +53,9 @@ def advance(run: Run, sequence: Sequence) -> None:
     """Start the sequence's current step, or end the sequence if no step or document is left."""
     if sequence.inner is not None or not may_continue(run, sequence):
         return
+    depth = sequence.unmatched_depth
+    if depth is not None and row_identity.start_matching(run, sequence, depth):
+        return
     is_loose = len(sequence.documents) > 1 and _is_loose(run, sequence)
     # Only an execution that has had a long list has progress.
     if is_loose or (
@@ -71,6 +75,8 @@ def advance(run: Run, sequence: Sequence) -> None:
         return
     if in_doubt_branches.must_wait_for_detached(run, sequence):
         return
+    if pure_steps.waits_to_claim(run, sequence, is_loose=is_loose):
+        return
     if run.variables is not None and not variable_access.enter_step(run, run.variables, sequence):
         return
     node = sequence.steps[sequence.index]
@@ -87,11 +93,7 @@ def advance(run: Run, sequence: Sequence) -> None:
         if sequence.documents.has_batches and pure_steps.start(run, sequence, node):
             return
     if node.kind == "operation":
-        if (
-            node.spec.per == "list"
-            and (failure := whole_list_operations.join(sequence, node)) is not None
-        ):
-            run.fail_step(sequence, failure)
+        if node.spec.per == "list" and not _join_list(run, sequence, node):
             return
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
         operation.batching = writes.batching_for(run, sequence, node)
@@ -101,6 +103,22 @@ def advance(run: Run, sequence: Sequence) -> None:
         streaming.start(run, sequence)
         return
     _start_local(run, sequence, node)
+
+
+def _join_list(run: Run, sequence: Sequence, node: StepNode) -> bool:
+    """Make a short list the one input of its operation; return False if no request follows."""
+    is_empty = step_contexts.empty_id_suffix(node) in sequence.documents[0].id
+    rejects_rows = run.facts.batches and error_catching.rejects_rows(sequence, node)
+    if rejects_rows and not is_empty and unpacking.takes_whole_batches(node):
+
+        def start() -> None:
+            pure_steps.start(run, sequence, node)
+
+        run.with_batches(node, start)
+        return False
+    if failure := whole_list_operations.join(sequence, node):
+        run.fail_step(sequence, failure)
+    return failure is None
 
 
 def _is_loose(run: Run, sequence: Sequence) -> bool:

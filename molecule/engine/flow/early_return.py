@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final, TypeGuard
 
 from molecule.definition.process.subprocess_calls import PROCESS
-from molecule.engine.flow import body_retries, step_contexts
+from molecule.engine.flow import body_retries, step_contexts, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import COPY, DocumentList, is_copy
@@ -66,8 +66,10 @@ def stop(run: Run, sequence: Sequence) -> None:
     """End the execution, or only the called process if the current step asks for that."""
     node, call = sequence.steps[sequence.index], _enclosing_call(sequence)
     if call is None or not getattr(node.component, "ends_process", False):
+        undelivered_rows.on_stop(run, sequence, None)
         run.close(None)
         return
+    undelivered_rows.on_stop(run, sequence, call)
     call.failing = Failure(ErrorClass.RAISED, STOPPED, "", node.path)
     run.drop(children(call))
     run.drain(call)

@@ -140,7 +140,8 @@ def rejects_rows(sequence: Sequence, node: StepNode) -> bool:
     """Return True if a bad input of a list step need not fail the step's other inputs."""
     if node.on_error is not OnError.FAIL or node.spec.by_row:
         return True
-    return node.spec.keeps and any(map(catches_per_document, _enclosing_blocks(sequence)))
+    keeps = node.spec.keeps or node.type == "dedup"
+    return keeps and any(map(catches_per_document, _enclosing_blocks(sequence)))
 
 
 def has_failed_input(sequence: Sequence, document: Document) -> bool:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.flow import variable_access
@@ -213,8 +214,19 @@ def key_scope(run: Run, node: StepNode) -> str:
 
 
 def key_suffix(run: Run, sequence: Sequence) -> str:
-    """Return the end of the generated effect keys, which tells iterations apart."""
-    return "".join(f"~{number}" for number in iterations_at(run, sequence))
+    """Return the end of the generated effect keys, which tells iterations and reads apart."""
+    suffix = "".join(f"~{number}" for number in iterations_at(run, sequence))
+    causes = run.process.definition.rereads.renewed.get(sequence.steps[sequence.index].path)
+    if not causes:
+        return suffix
+    attempts, block = [], sequence.parent
+    while block is not None:
+        if isinstance(block, Try) and any(step_roles.is_inside(one, block.node) for one in causes):
+            attempts.append(block.attempt)
+        block = block.sequence.parent
+    if max(attempts, default=0) > 1:
+        suffix += "".join(f"~{attempt}" for attempt in attempts)
+    return suffix + run.key_renewal
 
 
 def iterations_at(run: Run, sequence: Sequence) -> list[int]:

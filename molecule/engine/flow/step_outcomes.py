@@ -12,7 +12,7 @@ from molecule.component import failed_records
 from molecule.component.contract import Emit, FailedRecord
 from molecule.component.http_response import Answer
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
-from molecule.engine.flow import body_retries, dead_letter_parents, error_catching
+from molecule.engine.flow import body_retries, dead_letter_parents, error_catching, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
@@ -136,6 +136,8 @@ def apply_on_error(
         run.note_failure(node, document, frame.request if isinstance(frame, Effects) else None)
     if failure.error_class in MAY_NOT_RECUR:
         run.progress.results += 1  # must be committed before any effect that depends on it
+    if node.on_error is not OnError.FAIL:
+        undelivered_rows.on_error_applied(run, sequence, node, document, failure)
     match node.on_error:
         case OnError.FAIL:
             if error_catching.catch_document(run, sequence, document, failure):

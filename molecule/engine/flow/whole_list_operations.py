@@ -11,7 +11,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Sequence
+from molecule.engine.state.frames import Foreach, Sequence, Streamed
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 
@@ -28,8 +28,8 @@ def join(sequence: Sequence, node: StepNode) -> Failure | None:
     first = documents[0]
     if len(documents) == 1 and first.id.endswith(document_lists.packed_id("", node.path)):
         return None
-    if sequence.is_incomplete:
-        return incomplete(node)
+    if failure := incomplete(sequence, node):
+        return failure
     is_empty = first.id.endswith(step_contexts.empty_id_suffix(node))
     value = [] if is_empty else document_lists.pack_documents(documents)
     name = document_lists.packed_id(first.id, node.path)
@@ -37,7 +37,18 @@ def join(sequence: Sequence, node: StepNode) -> Failure | None:
     return None
 
 
-def incomplete(node: StepNode) -> Failure:
-    """Return the failure of a step whose list lacks a document."""
-    message = "a document of the list failed or is in doubt, and would wrongly count as removed"
-    return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
+def incomplete(sequence: Sequence, node: StepNode) -> Failure | None:
+    """Return a failure if the step's list lacks documents."""
+    if sequence.is_incomplete:
+        message = "a document of the list failed or is in doubt, and would wrongly count as removed"
+        return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
+    block = sequence.parent if node.type == "diff" else None
+    while block is not None:
+        if isinstance(block, Streamed) or (isinstance(block, Foreach) and block.items > 1):
+            message = (
+                f"diff would see only one iteration of step {block.node.path}, and report the "
+                "documents of the others as removed; move it out of the loop"
+            )
+            return Failure(ErrorClass.PERMANENT, INCOMPLETE, message, node.path)
+        block = block.sequence.parent
+    return None

@@ -117,6 +117,8 @@ def pack_result(
     }
     if run.keeps_failure_share:
         head["failure_share"] = run.failure_share.encode()
+    if run.held.reasons:
+        head["held"] = run.held.encode()
     if run.caught_errors:
         head["caught_errors"] = run.caught_errors
     if run.first_failure is not None:
@@ -174,6 +176,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
     if "failure_share" in header:
         run.failure_share.add(header["failure_share"])
     stored_quotes.add(run, header)
+    run.held.add(header.get("held"))
     run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:
         run.first_failure = failures.from_dict(header["first_failure"])

@@ -13,9 +13,10 @@ from molecule.component.contract import Request, StepContext
 from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.component.streaming_split import Cursor
-from molecule.definition.process.model import StepNode
+from molecule.definition.process.model import RowSource, StepNode
 from molecule.engine.lists.list_writer import BatchAccess
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.held_progress import HeldProgress
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
@@ -197,6 +198,18 @@ class RunBatches:
     failure: Failure | None = None
     """The failure that every selected document gets instead of running the step."""
     keeps_parents: bool = False
+    key_ends: tuple[str, str] = ("", "")
+    """The text before and after a document's id in its effect key."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MatchRows(RunBatches):
+    """Give the output of `step` the ids that equal rows had in earlier reads of the list `name`."""
+
+    name: EffectKey
+    source: RowSource
+    input_depth: int
+    """The number of full stops in the ids of the step's input."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -339,6 +352,7 @@ class Finish:
     rows: tuple[int, int] | None = None
     """The documents of long lists that were read and written, if the execution finishes."""
     resume_point: ResumePoint | None = None
+    held: HeldProgress | None = None
 
     @property
     def document_count(self) -> int:

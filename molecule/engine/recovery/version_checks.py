@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Collection
 from itertools import islice
 
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect
 from molecule.model.errors import Conflict
@@ -11,8 +12,7 @@ from molecule.model.errors import Conflict
 
 def is_released_on_failure(step: StepNode) -> bool:
     """Return whether a failure releases the claim, baseline, items or cursor of a step."""
-    has_cursor = step.type == "sql.query" and step.config.has("cursor")
-    return has_cursor or step.type in ("dedup", "diff", "queue.get")
+    return step_roles.saves_progress(step) or step.type == "queue.get"
 
 
 def outline_length(definition: ProcessDefinition, current: Collection[str]) -> int:

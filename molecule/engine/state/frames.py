@@ -73,6 +73,10 @@ class Sequence:
     """
     state_at_start: SharedState | None = None
     """The variables and caches when the current step started (`flow/variable_access.py`)."""
+    unmatched_depth: int | None = None
+    """Set until the previous step's output is matched; see `MatchRows.input_depth`."""
+    needs: int | None = None
+    """The number of external results that must be committed before the current step starts."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

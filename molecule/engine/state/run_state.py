@@ -20,6 +20,7 @@ from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.lists.list_operations import IN_MEMORY, Lists
 from molecule.engine.protocol.events import OpenIntent, StoredSignal
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.held_progress import HeldProgress
 from molecule.engine.protocol.instructions import (
     Awaited,
     Call,
@@ -92,6 +93,8 @@ class ExecutionFacts:
     """Whether the shell and all nodes support long lists and writes of several documents."""
     batches_in_blocks: bool = True
     """Whether all nodes can resume a block or a request whose input has batches."""
+    has_key_sets: bool = False
+    """Whether the cluster stores the claims of long lists and the records of reads."""
     keeps_failures: bool = False
     """Whether to report the document and the request with which a step fails."""
     keeps_resume_point: bool = False
@@ -180,6 +183,10 @@ class Run:
     """The variables and caches, if the process uses any."""
     failed_sequence: Sequence | None = None
     """The sequence whose current step ended the execution in this attempt."""
+    has_progress: bool | None = None
+    """Whether any step saves progress for later executions; None until that is needed."""
+    key_renewal = ""
+    """The end of the effect keys of overwriting steps, if the source is being read again."""
     resume_refusal = ""
     """The reason why the execution cannot be resumed at that step."""
 
@@ -213,6 +220,9 @@ class Run:
         self.deadline_timer = 0
         self.waiting: list[Effects] = []
         """The operations whose request may be sent after the next commit."""
+        self.after_commit: list[Sequence] = []
+        """The sequences that continue after the next commit."""
+        self.held = HeldProgress()
         self.waiting_for_key: list[Effects] = []
         """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []
@@ -285,7 +295,8 @@ class Run:
     @property
     def is_busy(self) -> bool:
         """Whether any work is in flight, about to be sent, or paused only briefly."""
-        return bool(self.calls or self.waiting or self.continuations) or self.has_short_wait()
+        work = self.calls or self.waiting or self.continuations or self.after_commit
+        return bool(work) or self.has_short_wait()
 
     @property
     def is_closing(self) -> bool:
@@ -347,6 +358,16 @@ class Run:
         message = f"{count:,} documents do not fit in memory (worker_memory_bytes_max), {reason}"
         return Failure(ErrorClass.LIMIT, "long_list", message, node.path)
 
+    def waits_for_commit(self, sequence: Sequence) -> bool:
+        """Return True, and continue the sequence later, if a new owner might not get its list."""
+        if sequence.needs is None:
+            sequence.needs = self.progress.results
+        if sequence.needs <= self.progress.committed:
+            return False
+        self.after_commit.append(sequence)
+        self.wants_commit = True
+        return True
+
     def pause(self, frame: Effects | Paused, until_ms: int) -> None:
         """Pause `frame` until `until_ms`; if that is 0, only a later owner resumes it."""
         self.paused[frame] = until_ms
@@ -388,9 +409,13 @@ class Run:
             self.count_output(sequence.steps[sequence.index], count_documents(documents))
         if self._sampled is not None:
             self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
+        sources = self.process.definition.rereads.sources
+        if sources and self.facts.has_key_sets and sequence.steps[sequence.index].path in sources:
+            inputs = sequence.documents
+            sequence.unmatched_depth = min((item.id.count(".") for item in inputs), default=0)
         sequence.documents = documents
         sequence.index += 1
-        sequence.inner = None
+        sequence.inner = sequence.needs = None
         self.ready.append(sequence)
 
     def _is_counted_elsewhere(self, sequence: Sequence) -> bool:

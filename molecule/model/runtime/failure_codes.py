@@ -101,11 +101,15 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "check the previous step; catch this code if an empty result is expected",
     ),
     "incomplete": (
-        "`diff` would have treated a failed or in-doubt document as removed",
+        "`diff` would have treated a failed, in-doubt or unseen document as removed",
         (
             "fix the failure and run the execution again; to treat such documents as "
             "removed, set `on_error: drop` on the failing step"
         ),
+    ),
+    "source_changed": (
+        "a load ran again on a changed source, and cannot tell which rows it has delivered",
+        "start a new execution, which sends all rows, or give the write an `effect_key`",
     ),
     "unlisted_process": (
         "the `by` of a `call` step named a process that is not in its `processes`",

@@ -251,7 +251,7 @@ class Limits(Settings):
     tables_bytes_max: int = 16 * 1024 * 1024
     """Total size of an environment's key tables."""
     claims_max: int = 100_000
-    """Keys that all `dedup` steps of the cluster remember."""
+    """Keys that all `dedup` steps of the cluster remember, apart from those of long lists."""
     queue_items_max: int = 50_000
     """Items in one queue, site outbox or site inbox."""
     queue_item_bytes_max: int = 64 * 1024

@@ -51,6 +51,14 @@ def encode_index(parts: Iterable[DocumentRef]) -> bytes:
     return orjson.dumps({"parts": [[part.digest, part.size_bytes] for part in parts]})
 
 
+def encode_short(entries: Iterable[Entry]) -> bytes:
+    """Return the baseline of a short list."""
+    ordered = sorted(entries, key=lambda entry: entry[POSITION])
+    return payload.encode_value(
+        [[key, _from_text(value), _from_text(compared)] for key, _, value, compared in ordered]
+    )
+
+
 def is_in_parts(baseline: bytes) -> bool:
     """Return whether the baseline is that of a long list."""
     return baseline.startswith(b"{")

@@ -70,21 +70,22 @@ class Dedup:
     """
 
     effect = Effect.IDEMPOTENT
+    takes_own_properties = True
 
     def __init__(self, config: Config) -> None:
-        self._key = config.expression("key")
-        self._scope = config.text("scope")
-        self._window_ms = config.duration_ms("window")
-        self._passes_duplicates = config.text("duplicate") == "report"
-        self._wait = config.text("in_progress") == "fail"
+        self.key = config.expression("key")
+        self.scope = config.text("scope")
+        self.window_ms = config.duration_ms("window")
+        self.passes_duplicates = config.text("duplicate") == "report"
+        self.waits = config.text("in_progress") == "fail"
         self.default_output = "keep"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request that claims the key in its scope."""
-        key = self._key.text(document, context.names)
+        key = self.key.text(document, context.names)
         return Request(
             f"claim {key}",
-            {"scope": self._scope, "key": key, "window_ms": self._window_ms, "wait": self._wait},
+            {"scope": self.scope, "key": key, "window_ms": self.window_ms, "wait": self.waits},
         )
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
@@ -103,6 +104,6 @@ class Dedup:
             ) from None
         is_duplicate = claim.answer == "duplicate"
         result = {"duplicate": is_duplicate, "execution": claim.value}
-        if is_duplicate and not self._passes_duplicates:
+        if is_duplicate and not self.passes_duplicates:
             return Reply((), f"{request.target}: duplicate of {claim.value}", ends=True)
         return Reply((result,), request.target)

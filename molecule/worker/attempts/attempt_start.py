@@ -20,6 +20,7 @@ from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.runtime.record_reader import RecordReader
 
 _BATCHES_IN_BLOCKS_RULES: Final = 9
+_KEY_SET_RULES: Final = 9
 
 
 def execution_facts(
@@ -45,6 +46,7 @@ def execution_facts(
         batches=order.batches,
         batches_in_blocks=order.rules >= _BATCHES_IN_BLOCKS_RULES,
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,
+        has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
         keeps_failures=keeps_failures,
         # Both need the same rules version.
         keeps_resume_point=keeps_failures and order.batches and parent is None,

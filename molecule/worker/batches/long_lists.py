@@ -5,17 +5,19 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
-from itertools import islice
+from itertools import count, islice
 from typing import Any, TypeVar
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import PartStore, Reply
 from molecule.engine.protocol.events import BatchOutcome
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     BatchWrite,
     Commit,
     ContinueWithBatches,
     Finish,
+    MatchRows,
     PerformRequest,
     RunBatches,
     RunStep,
@@ -28,6 +30,7 @@ from molecule.model.runtime import document_samples
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.worker.batches import step_calls, write_preparation
 from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.batches.row_matching import RowMatching
 from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.node_client.chunk_upload import ChunkUploader, DocumentStore
@@ -83,16 +86,26 @@ class LongLists:
             await self._in_thread(item.work, store)
             return BatchOutcome()
         parts = self._part_store()
+        if isinstance(item, MatchRows):
+            matching = RowMatching(item, store, self._cluster.key_sets(item.name), parts.keep)
+            matched = await self._in_thread(matching.run)
+            return matched if isinstance(matched, Failure) else BatchOutcome(list(matched))
         item = replace(item, context=replace(item.context, parts=parts))
+        exchanges = count()
 
         def exchange_baseline(name: str, content: bytes, parts: Sequence[DocumentRef]) -> bytes:
             # A later owner may have read other rows, so it submits its list under another key.
-            key = EffectKey(f"{name}/{self._cluster.token}.{item.call}")
+            key = EffectKey(f"{name}/{self._cluster.token}.{item.call}.{next(exchanges)}")
             compare = partial(self._cluster.compare, name, content, effect_key=key, parts=parts)
             return store.wait_for(compare)
 
         return await self._in_thread(
-            step_calls.run, item, store, parts.keep, lambda: self._is_closed, exchange_baseline
+            partial(step_calls.run, cluster=self._cluster),
+            item,
+            store,
+            parts.keep,
+            lambda: self._is_closed,
+            exchange_baseline,
         )
 
     def with_parts(self, item: RunStep) -> RunStep:

@@ -23,6 +23,8 @@ from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
 from molecule.worker.batches import row_steps
 from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.batches.list_claims import ListClaims
+from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.runtime import component_calls
 
 Outputs = BatchOutcome | Failure
@@ -40,6 +42,8 @@ def run(
     keep: Callable[[bytes], DocumentRef],
     is_cancelled: Callable[[], bool],
     exchange_baseline: Callable[[str, bytes, Sequence[DocumentRef]], bytes],
+    *,
+    cluster: ClusterOperations,
 ) -> Outputs:
     """Run a step on its documents and batches."""
     step = item.step
@@ -58,6 +62,8 @@ def run(
             exchange_baseline,
             call.reject,
         )
+        if step.type == "dedup" and source.count:
+            return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())
         return call.finish(step.component.process_long_list(source) if source.count else ())
     except StepError as error:
         return failures.from_error(error).at(step.path)
@@ -97,7 +103,7 @@ class _ListCall:
 
     def context(self, rows: Rows) -> StepContext:
         """Return the context of a part that `batches` has yielded."""
-        if self._item.names_of is None:
+        if self._item.names_of is None or not rows:
             return row_steps.context_for(self._item.context, rows.properties)
         return row_steps.contexts(self._item, rows.slice(0, 1).documents())[0]
 

@@ -506,6 +506,10 @@ def add_progress(
     """Add what every kind of run reports: its timeline, caught errors and HTTP response."""
     end.steps.extend(step_records(redacted_steps, limits))
     end.caught_errors = item.caught_errors
+    if item.held is not None:
+        end.held_back.steps.extend(item.held.reasons)
+        end.held_back.effects.extend(map(bytes.fromhex, sorted(item.held.effects)))
+        end.held_back.all_claims = item.held.all_claims
     if (answer := _http_answer(item.answer)) is not None:
         end.answer.CopyFrom(answer)
 

@@ -16,7 +16,7 @@ from molecule.component.clients.queue_clients import CollectedDocument, TakenIte
 from molecule.component.contract import KeyAnswer, TableChange
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json, payload
+from molecule.model.encoding import key_sets, lossless_json, payload
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import DocumentId, EffectKey
@@ -25,8 +25,10 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import site_event_errors
 from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.node_client.key_set_client import KeySetClient, Listing, claim_in_progress
 
 _PAUSE_S: Final = 0.01
+_KEY_PARTS_BYTES_MAX: Final = 64 * 1024 * 1024
 
 
 class ClusterOperations:
@@ -49,8 +51,9 @@ class ClusterOperations:
         self._assignment = assignment
         self._execution = execution
         self.token = token
-        self._environment = environment
+        self.environment = environment
         self.sequence = sequence
+        self._key_parts: dict[DocumentRef, bytes] = {}
         self.trace = b""
         """The packed parent span for executions started here; empty if tracing is off."""
 
@@ -68,10 +71,32 @@ class ClusterOperations:
         self, scope: str, key: str, *, window_ms: int, wait: bool, effect_key: EffectKey
     ) -> KeyAnswer:
         """Claim a key for this effect."""
-        command = c.Command(
-            claim_key=c.ClaimKey(scope=scope, key=key, window_ms=window_ms, wait=wait)
-        )
-        return await self._apply(command, effect_key)
+        body = c.ClaimKey(scope=scope, key=key, window_ms=window_ms, wait=wait)
+        while True:
+            answer = await self._apply(c.Command(claim_key=body), effect_key)
+            if answer.answer != key_sets.SETS:
+                return answer
+            listing = Listing.of(answer)
+            for claims in listing.sets:
+                effect = key_sets.find(await self._key_part(claims.parts[0]), listing.key)
+                if effect not in (None, key_sets.digest(effect_key.encode()), *claims.released):
+                    if error := claims.holder.conflict(self._execution, wait=wait):
+                        raise error
+                    return KeyAnswer("duplicate", claims.holder.execution)
+            body.checked_serial = listing.sets[-1].serial
+
+    async def _key_part(self, part: DocumentRef) -> bytes:
+        content = self._key_parts.get(part) if part.size_bytes else b""
+        if content is None:
+            reference = c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
+            content = await self._assignment.fetch(reference)
+            if sum(map(len, self._key_parts.values())) < _KEY_PARTS_BYTES_MAX:
+                self._key_parts[part] = content
+        return content
+
+    def key_sets(self, name: EffectKey) -> KeySetClient:
+        """Return the client for the key sets of one list."""
+        return KeySetClient(self._apply, name)
 
     async def put_item(
         self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
@@ -91,7 +116,7 @@ class ClusterOperations:
         )
         outcome = await self._send(command, effect_key)
         if not outcome.applied:
-            error = site_event_errors.explain(outcome, self._environment, target.site)
+            error = site_event_errors.explain(outcome, self.environment, target.site)
             raise error or _rejection_error(outcome.code, outcome.message)
 
     async def notify(
@@ -191,7 +216,7 @@ class ClusterOperations:
                 token=self.token,
                 sequence=sequence,
                 effect_key=effect_key,
-                environment=self._environment,
+                environment=self.environment,
                 process=process,
                 input=content,
                 wait=wait,
@@ -300,8 +325,7 @@ def _dispatch_error(code: str, message: str) -> StepError:
 
 def _rejection_error(code: str, message: str) -> StepError:
     if code == "under_way":
-        text = f"the key is claimed by an execution that has not finished ({message})"
-        return StepError(text, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
+        return claim_in_progress(message)
     if code in _TRANSIENT_CODES:
         text = "the cluster is not accepting new work at the moment"
         return StepError(text, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)

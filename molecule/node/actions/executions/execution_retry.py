@@ -7,6 +7,7 @@ compensated, so an execution that ran a compensation cannot be retried.
 
 from collections.abc import Iterable
 
+from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.cluster.state.command_outcome import Rejected
@@ -16,10 +17,14 @@ from molecule.model.naming import part_ids
 from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE
 from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import TERMINAL
+from molecule.model.runtime.failed_steps import RESUME_SLOT
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import View
+from molecule.node.queries.executions.past_effects import read_past_effects
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication import rejections
 from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 
 
@@ -32,7 +37,12 @@ class RetryBuilder:
         self._payloads = payloads
 
     async def build_request(
-        self, request: d.SubmitRequest, *, is_known: bool = False, has_new_keys: bool = False
+        self,
+        request: d.SubmitRequest,
+        *,
+        is_known: bool = False,
+        has_new_keys: bool = False,
+        is_resume: bool = False,
     ) -> d.SubmitRequest:
         """Return the request, completed with the input and settings of the execution it retries.
 
@@ -84,6 +94,8 @@ class RetryBuilder:
                 "anything: submit the input as a new execution",
                 steps=compensated,
             )
+        if version is not None and not (has_new_keys or is_resume):
+            await self._check_load(original, version.traits)
         row = await self._store.payload(request.retry_of, "input")
         if row is None:
             raise NotFound(f"the input of {request.retry_of} is no longer stored")
@@ -105,6 +117,39 @@ class RetryBuilder:
                 submission.concurrency_key = original["concurrency_key"]
                 submission.track.update(original["track"])
         return filled
+
+    async def _check_load(self, original: View, traits: tuple[str, ...]) -> None:
+        """Raise `Conflict` if reading a load's source again could repeat or lose rows."""
+        once = _steps_with(traits, version_traits.ONCE_IN_LOAD)
+        keyed = _steps_with(traits, version_traits.NEEDS_READS)
+        if original.get("begins_at") or not (once or keyed):
+            return
+        attempts = await self._reads.executions.retries.attempts(original)
+        past = await read_past_effects(self._reads.read, attempts.every)
+        if past.is_complete:
+            once &= past.once.keys()
+            keyed &= {*past.ran, *(step for _, step in past.stopped)}
+        if once:
+            steps, problem = once, "may have had an effect, and must not happen twice"
+        elif keyed and not key_sets.has_all_reads(self._reads.state(), original["origin"]):
+            steps, problem = keyed, "may have delivered rows, of which no record is left"
+        else:
+            return
+        names, execution = ", ".join(sorted(steps)), original["id"]
+        advice = f"To send all rows again: molecule execution retry {execution} --repeat"
+        if await self._has_resume_point(execution):
+            advice += f". To continue with the rows it read: molecule execution resume {execution}"
+        raise Conflict(
+            f"a retry of {execution} would read its source again, but these steps {problem}: "
+            f"{names}. {advice}",
+            steps=names,
+        )
+
+    async def _has_resume_point(self, execution: str) -> bool:
+        row = await self._store.payload(execution, RESUME_SLOT)
+        if row is None:
+            return False
+        return not c.ResumePoint.FromString(await self._payloads.read_row(row)).refusal
 
     async def _compensated_steps(self, execution: str, *, may_undo: bool) -> Iterable[str]:
         """Return the steps that were compensated, according to the retained timeline.
@@ -131,3 +176,7 @@ class RetryBuilder:
                     steps[first_line.removeprefix(COMPENSATION_PREFIX)] = None
             cursor = page["next"]
         return steps
+
+
+def _steps_with(traits: Iterable[str], prefix: str) -> set[str]:
+    return {trait.removeprefix(prefix) for trait in traits if trait.startswith(prefix)}

@@ -208,7 +208,7 @@ class RecoveryActions:
             retry_of=call.name, version=call.arguments.get("version", ""), submissions=[submission]
         )
         return await self._retries.build_request(
-            request, is_known=is_repeat, has_new_keys=has_new_keys
+            request, is_known=is_repeat, has_new_keys=has_new_keys, is_resume=not has_new_keys
         )
 
     def _version(self, request: d.SubmitRequest) -> str:

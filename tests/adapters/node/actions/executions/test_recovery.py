@@ -151,3 +151,19 @@ async def test_why_locates_a_failure_whatever_its_document_holds(node: OneNode, 
 
     why = await GatewayFixture(node).read("why", "e1")
     assert why["next_step"]["location"] == "file a.csv, row 3"
+
+
+@pytest.mark.parametrize("how", ["sent", "failed_definitely"])
+async def test_a_load_is_not_retried_after_a_once_effect(node: OneNode, how: str) -> None:
+    gateway = GatewayFixture(node)
+    await fail(node, how=how)
+    for name, version in node.state.versions.items():
+        node.state.versions[name] = replace(
+            version, traits=("once_in_load:pay", "needs_reads:send")
+        )
+    if how != "sent":
+        assert await gateway.retry("e1")
+        return
+    with pytest.raises(Conflict, match=r"twice: pay.*retry e1 --repeat.*execution resume e1"):
+        await gateway.retry("e1")
+    assert (await gateway.act("resume_execution", "e1"))["execution"]

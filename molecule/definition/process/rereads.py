@@ -1,0 +1,115 @@
+"""Plan how a load stays correct if it runs again and its source has changed.
+
+A row's id, and with it its effect keys, comes from its position in the list that was read. The same
+position may hold another row the next time, so each write after a read is protected in one way:
+
+* A write that overwrites gets new effect keys, and writes every row again.
+* For a write that relies on its keys, rows are matched by content and keep their first ids.
+* A `once` write that has had an effect rules out a retry.
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import OutputMode, RereadPlan, RowSource, StepNode
+from molecule.model.effect import Effect
+
+_OVERWRITING_VERBS: Final = frozenset({"upsert", "update", "delete", "write", "move"})
+_LIST_VERBS: Final = frozenset({"list", "paginate", "fetch", "split", "diff"})
+_TABLE_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "parquet", "excel"})
+_CLEARING: Final = re.compile(
+    r"\s*(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+([^\s;]+)(.*)", re.IGNORECASE | re.DOTALL
+)
+
+
+def plan(steps: Sequence[StepNode]) -> RereadPlan:
+    """Return the plan for the steps of a process."""
+    every = list(step_roles.nested(steps))
+    sources: dict[str, RowSource] = {}
+    renewed: dict[str, set[str]] = {}
+    keyed: set[str] = set()
+    harmless: set[str] = set()
+    is_load = False
+    for source in (step for step in every if _numbers_rows(steps, step)):
+        is_list, combined_by = _is_always_list(source), ""
+        if source.type == "diff":
+            combined_by = source.path
+        for step in step_roles.after(steps, source.path):
+            if step_roles.combines(step) and step.type != "join":
+                combined_by = combined_by or step.path
+            if step.spec.streams and (_setting(source, "large") or source.type == "http.download"):
+                is_list, combined_by = True, combined_by or step.path
+            if not step_roles.delivers(step):
+                continue
+            is_load = is_load or is_list
+            clearing = [one.path for one in every[: every.index(step)] if _clears(one, step)]
+            harmless.update([*clearing, step.path] if clearing else ())
+            if step.effect is Effect.ONCE or step.effect_key is not None:
+                continue
+            if clearing or _overwrites(step):
+                renewed.setdefault(step.path, set()).update(clearing or [source.path])
+                retrying = (one for one in every if clearing and one.retries_body)
+                if any(step_roles.is_inside(source.path, one) for one in retrying):
+                    sources.setdefault(source.path, RowSource(step.path, is_list))
+            elif not step.spec.inside or step.type == "dispatch":
+                sources[source.path] = RowSource(step.path, is_list, combined_by)
+                keyed.update([step.path] if is_list else ())
+    once = {step.path for step in every if is_load and step.effect is Effect.ONCE}
+    return RereadPlan(sources, renewed, tuple(sorted(keyed)), tuple(sorted(once - harmless)))
+
+
+def _numbers_rows(steps: Sequence[StepNode], step: StepNode) -> bool:
+    """Return whether the ids of a step's output are positions in outside data."""
+    if step.output.mode is not OutputMode.REPLACE:
+        return False
+    if _verb(step) == "split":
+        return any(map(step_roles.reads, step_roles.before(steps, step.path)))
+    is_single = step.type == "http.request" or _setting(step, "rows") == "one"
+    return step_roles.saves_progress(step) or (step_roles.reads(step) and not is_single)
+
+
+def _is_always_list(step: StepNode) -> bool:
+    """Return whether even a single result is a row, and not a lookup for the input document."""
+    if step.type == "sql.query":
+        return step_roles.has_cursor(step) or not step.config.expressions("parameters").items
+    is_table = _setting(step, "format") in _TABLE_FORMATS
+    return is_table or _verb(step) in _LIST_VERBS or step.type == "queue.get"
+
+
+def _overwrites(step: StepNode) -> bool:
+    """Return whether repeating a write is harmless whatever its effect key is."""
+    if step.spec.inside or getattr(step.component, "effect", None) is Effect.ONCE:
+        return False
+    return _verb(step) in _OVERWRITING_VERBS or step.type in ("http.request", "object.put")
+
+
+def _clears(earlier: StepNode, write: StepNode) -> bool:
+    """Return whether a step deletes, in every run, the rows that an insert then writes."""
+    if write.type != "sql.insert" or earlier.connection != write.connection:
+        return False
+    if earlier.when is not None or _setting(earlier, "exactly_once"):
+        return False
+    table = _table_name(write.config.text("table"))
+    if earlier.type == "sql.delete":
+        return _table_name(earlier.config.text("table")) == table
+    match = (
+        _CLEARING.match(earlier.config.text("statement")) if earlier.type == "sql.execute" else None
+    )
+    if match is None or _table_name(match[1]) != table:
+        return False
+    return earlier.effect is not Effect.ONCE or "WHERE" not in match[2].upper()
+
+
+def _table_name(sql: str) -> str:
+    return re.sub(r'["`\[\]]', "", sql).casefold()
+
+
+def _verb(step: StepNode) -> str:
+    return step.type.rpartition(".")[2]
+
+
+def _setting(step: StepNode, name: str) -> str | bool | None:
+    value = step.config.anything(name) if name in step.config and step.config.has(name) else None
+    return value if isinstance(value, str | bool) else None

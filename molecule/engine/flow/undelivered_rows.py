@@ -1,0 +1,285 @@
+"""Decide which progress an execution must not save, because rows were kept from their writes.
+
+A failed execution saves no progress, so only handled errors and `stop` matter here.
+
+Invariant: a cursor, baseline, claim or position variable passes a row only if that row was
+delivered, deliberately filtered or handled, or kept as a dead letter.
+"""
+
+from collections.abc import Iterable, Iterator
+from itertools import dropwhile
+from typing import Final
+
+from molecule.definition.process import state_usage, step_roles
+from molecule.definition.process.model import OnError, OutputMode, StepNode
+from molecule.engine.flow import dead_letter_parents, step_contexts
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import StepNote
+from molecule.engine.state.document_lists import DocumentList, lineage
+from molecule.engine.state.frames import (
+    BODY,
+    Batched,
+    Branches,
+    Foreach,
+    Paths,
+    Scope,
+    Sequence,
+    Try,
+    enclosing_compensation,
+)
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+
+_ROW_STATUSES: Final = frozenset(f"http_{status}" for status in (400, 404, 409, 410, 422))
+_WATCHES: Final = frozenset(
+    {"sql.watch", "sql.cdc", "odata.watch", "salesforce.watch", "singer.tap"}
+)
+_KEEPING_STEPS: Final = frozenset({"queue.put", "dispatch", "site.send", "collect"})
+_DEAD_LETTERS: Final = (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT)
+
+
+def on_error_applied(
+    run: Run, sequence: Sequence, node: StepNode, document: Document, failure: Failure
+) -> None:
+    """Account for a document whose failure a step's `on_error` handles."""
+    frame, is_kept = sequence.inner, node.on_error in _DEAD_LETTERS
+    if isinstance(frame, Scope):
+        is_alone = frame.inputs.count == 1 or (isinstance(frame, Try) and bool(frame.uncaught))
+    else:
+        is_alone = not (isinstance(frame, Batched) and frame.failure is not None)
+    is_handled = is_kept or (is_alone and _is_row_error(failure))
+    if (is_handled and is_alone and failure.step == node.path) or not _has_progress(run):
+        return
+    if node.config.in_verify or enclosing_compensation(sequence):
+        return
+    continues = node.on_error is OnError.CONTINUE
+    is_lost = not is_handled and _skips_write(run, node, failure, continues=continues)
+    _hold(run, sequence, failure, [document], are_inputs_lost=is_lost, is_kept=is_kept)
+
+
+def on_caught(
+    run: Run, block: Try, catch: str, documents: DocumentList, failure: Failure | None = None
+) -> None:
+    """Account for the inputs of a catch. Without `failure`, each has its own."""
+    node, is_watch = block.node, run.process.definition.trigger.type in _WATCHES
+    if not (is_watch or _has_progress(run)) or node.config.in_verify:
+        return
+    if enclosing_compensation(block.sequence):
+        return
+    steps = list(step_roles.nested(node.paths[catch]))
+    is_kept = any(map(_keeps_documents, steps))
+    writes = any(step_roles.delivers(step) and step.type != "mail.send" for step in steps)
+    continues = not any(step.type in ("stop", "return") for step in steps)
+    is_alone = block.inputs.count == 1 or failure is None
+    for cause, failed in _by_failure(run, block, documents, failure):
+        is_rejected = cause.error_class is ErrorClass.RAISED
+        is_handled = is_kept or (is_alone and (writes or is_rejected))
+        is_lost = not is_handled and _skips_write(run, node, cause, continues=continues)
+        _hold(run, block.sequence, cause, failed, are_inputs_lost=is_lost, is_kept=is_kept)
+        # A catch that raises passes the failure on, to be handled again.
+        if is_lost and is_watch and not any(step.type == "raise" for step in steps):
+            for document in run.lists.documents(failed):
+                kept = dead_letter_parents.attach(run, block.sequence, document)
+                run.dead_letter(kept, cause, stood_at=node.path, counts=False)
+
+
+def on_path_abandoned(run: Run, path: Sequence) -> None:
+    """Account for a path that failed or was stopped while its block continues."""
+    for step in step_roles.nested(path.steps[: path.index + 1]):
+        _hold_step(run, step, f"path {path.name} did not finish", None)
+
+
+def on_stop(run: Run, sequence: Sequence, call: Try | None) -> None:
+    """Account for a `stop` that ends a called process or, without `call`, the execution."""
+    if not _has_progress(run):
+        return
+    node, steps = sequence.steps[sequence.index], run.process.definition.steps
+    skipped, has_others = list(sequence.steps[sequence.index + 1 :]), sequence.count > 1
+    started = list(step_roles.before(steps, node.path))
+    block = sequence.parent
+    while isinstance(block, Scope) and block is not call:
+        unfinished = _unfinished_steps(block, node)
+        started += step_roles.nested(unfinished)
+        skipped += [*unfinished, *block.sequence.steps[block.sequence.index + 1 :]]
+        has_others = has_others or block.sequence.count > 1
+        block = block.sequence.parent
+    if call is not None or run.facts.part_of:
+        skipped += [*step_roles.after(steps, node.path), *(() if call else run.steps)]
+        has_others = has_others or call is None
+    if any(map(step_roles.delivers, step_roles.nested(skipped))):
+        for step in started:
+            # Stopping the only document of an execution is a way to filter that document.
+            if has_others or step.type != "dedup":
+                _hold_step(
+                    run, step, f"step {node.path} stopped before all rows were written", None
+                )
+
+
+def held_variables(run: Run) -> set[str]:
+    """Return the persistent variables that must not be saved."""
+    steps = run.process.definition.all_steps() if run.held.reasons else ()
+    return {
+        name for step in steps if step.path in run.held.reasons for name in _positions(run, step)
+    }
+
+
+def record_in_timeline(run: Run) -> None:
+    """Report each step whose progress is held back, whatever the timeline's limits are."""
+    for step in run.process.definition.all_steps():
+        if reason := run.held.reasons.get(step.path):
+            detail = f"progress held back, because {reason}; the skipped rows will come again"
+            run.unsent.notes.append(
+                StepNote(step.path, step.type, run.now_ms, 0, 0, 0, detail=detail)
+            )
+
+
+def _hold(
+    run: Run,
+    sequence: Sequence,
+    failure: Failure,
+    inputs: Iterable[Document],
+    *,
+    are_inputs_lost: bool,
+    is_kept: bool,
+) -> None:
+    """Hold back the steps whose rows a failure skips, which the sequence's current step handles."""
+    handler, steps = sequence.steps[sequence.index], run.process.definition.steps
+    earlier = list(step_roles.before(steps, failure.step))
+    inside = list(step_roles.nested(handler.paths.get(BODY) or [handler]))
+    # Other paths and iterations of the handler were stopped along with the failed one.
+    for step in {one.path: one for one in (*earlier, *inside)}.values():
+        if not _is_progress(run, step):
+            continue
+        is_inside = step in inside
+        # Rows that were read inside the handler never reach it.
+        has_own_rows = is_inside and (
+            step.type != "dedup" or _changes_ids(inside[: inside.index(step)])
+        )
+        if has_own_rows:
+            is_held = is_kept or _skips_write(run, handler, failure, continues=False)
+        else:
+            is_held = are_inputs_lost
+        between = (
+            []
+            if is_inside
+            else [one for one in earlier[earlier.index(step) :] if one not in inside]
+        )
+        if not is_held or (
+            step.type == "dedup" and any(one.effect is Effect.ONCE for one in between)
+        ):
+            continue
+        is_traceable = not (
+            has_own_rows or step.effect_key or any(map(step_roles.combines, between))
+        )
+        is_traceable = is_traceable and not _is_repeated(run, step)
+        keys = _effect_keys(run, step, inputs) if is_traceable else None
+        _hold_step(run, step, f"step {failure.step} failed ({failure.code})", keys)
+
+
+def _hold_step(run: Run, step: StepNode, reason: str, effect_keys: Iterable[str] | None) -> None:
+    if _is_progress(run, step):
+        run.held.reasons.setdefault(step.path, reason)
+        if step.type == "dedup":
+            run.held.release_claims(effect_keys)
+
+
+def _effect_keys(run: Run, step: StepNode, documents: Iterable[Document]) -> Iterator[str]:
+    """Yield the keys with which these documents, or their ancestors, may have passed a step."""
+    scope = step_contexts.key_scope(run, step)
+    for name in run.lists.ids(documents):
+        yield from (f"{scope}/{ancestor}" for ancestor in lineage(name))
+
+
+def _skips_write(run: Run, handler: StepNode, failure: Failure, *, continues: bool) -> bool:
+    """Return whether a failure keeps rows from a write, given whether they pass the handler."""
+    steps = run.process.definition.steps
+    inside = list(step_roles.nested(handler.paths.get(BODY) or [handler]))
+    # From the outermost loop or fork on, other rows may not have reached even earlier steps.
+    skipped = list(
+        dropwhile(
+            lambda step: (
+                step.path != failure.step
+                and not (step.spec.per != "block" and step_roles.is_inside(failure.step, step))
+            ),
+            inside,
+        )
+    )
+    if not continues:
+        skipped += step_roles.after(steps, handler.path)
+        if not any(map(step_roles.delivers, (*step_roles.before(steps, handler.path), *inside))):
+            return True  # Without any write, the execution's result delivers the rows.
+    return any(map(step_roles.delivers, skipped))
+
+
+def _by_failure(
+    run: Run, block: Try, documents: DocumentList, shared: Failure | None
+) -> Iterator[tuple[Failure, Iterable[Document]]]:
+    if shared is not None:
+        yield shared, documents
+        return
+    for document in run.lists.documents(documents):
+        if (entry := block.caught.find_ancestor(document.id)) is not None:
+            yield failures.from_dict(entry.value), (document,)
+
+
+def _unfinished_steps(block: Scope, stop: StepNode) -> list[StepNode]:
+    """Return the steps of a block that documents on its other paths have yet to finish."""
+    paths = block.node.paths
+    if isinstance(block, Foreach):
+        return list(paths["steps"]) if block.done + 1 < block.items else []
+    if not isinstance(block, Paths | Branches):
+        return []
+    names = [*block.waiting, *(block.active if isinstance(block, Branches) else ())]
+    others = (paths[name] for name in names if stop not in step_roles.nested(paths[name]))
+    return [step for path in others for step in path]
+
+
+def _is_row_error(failure: Failure) -> bool:
+    return (
+        failure.error_class in (ErrorClass.DATA, ErrorClass.RAISED) or failure.code in _ROW_STATUSES
+    )
+
+
+def _keeps_documents(step: StepNode) -> bool:
+    return step.type in _KEEPING_STEPS or (step.type == "raise" and step.on_error in _DEAD_LETTERS)
+
+
+def _changes_ids(steps: Iterable[StepNode]) -> bool:
+    return any(
+        step.output.mode is OutputMode.REPLACE
+        and (
+            step.kind == "operation"
+            or step_roles.combines(step)
+            or step.type.endswith(("split", "script", "decompress"))
+        )
+        for step in steps
+    )
+
+
+def _is_repeated(run: Run, step: StepNode) -> bool:
+    every = run.process.definition.all_steps()
+    return any(one.type == "repeat" and step_roles.is_inside(step.path, one) for one in every)
+
+
+def _has_progress(run: Run) -> bool:
+    if run.has_progress is None:
+        run.has_progress = any(
+            _is_progress(run, step) for step in run.process.definition.all_steps()
+        )
+    return run.has_progress
+
+
+def _is_progress(run: Run, step: StepNode) -> bool:
+    return step_roles.saves_progress(step) or bool(_positions(run, step))
+
+
+def _positions(run: Run, step: StepNode) -> set[str]:
+    """Return the persistent variables that select the rows which a step reads."""
+    state = run.process.definition.state
+    is_read = step.effect is Effect.PURE and step_roles.reads(step)
+    if state is None or not is_read or step.path not in state.readers:
+        return set()
+    names = {use.name for use in state_usage.reads(step) if use.kind == state_usage.VARIABLE}
+    return {name for name in state.persistent if name in names}

@@ -1,0 +1,105 @@
+"""A load that runs again on a changed source writes each row once."""
+
+import json
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM orders ORDER BY id}"
+INSERT = "{id: keep, type: sql.insert, connection: db, table: copies, exactly_once: true}"
+UPSERT = INSERT.replace("insert", "upsert, match: id")
+CLEAR = "{id: clear, type: sql.execute, connection: db, statement: DELETE FROM copies}"
+READERS = {
+    "query": READ,
+    "cursor": READ[:-1] + ", cursor: id}",
+    "files": "{id: find, type: file.list, connection: files, pattern: '*.jsonl'}, "
+    "{id: read, type: file.read, connection: files, path: '${path}', format: json_lines}",
+    "split": "{id: read, type: file.read, connection: files, path: all.json, format: json}, "
+    "{id: rows, type: split, path: rows}",
+    "foreach": f"{{id: all, type: foreach, steps: [{READ}]}}",
+}
+
+
+def change(shop, *statements):
+    for statement in statements:
+        shop.sql(statement)
+    rows = [{"id": id_, "n": n} for id_, n in shop.rows("orders")]
+    (shop.folder / "all.json").write_text(json.dumps({"rows": rows}))
+    (shop.folder / "all.jsonl").write_text("\n".join(map(json.dumps, rows)))
+
+
+@pytest.mark.parametrize("reader", READERS)
+async def test_retries_append_each_row_once_although_its_position_changes(shop, reader):
+    steps = READERS[reader], INSERT
+    change(shop, "UPDATE orders SET n = -1 WHERE id IN (3, 5)", "INSERT INTO orders VALUES (1, 1)")
+    first = await shop.run(*steps, state="FAILED")
+    change(shop, "UPDATE orders SET n = 3 WHERE id = 3", "INSERT INTO orders VALUES (0, 9), (1, 1)")
+    await shop.run(*steps, state="FAILED", retry_of=first)
+    change(shop, "UPDATE orders SET n = 5 WHERE id = 5", "INSERT INTO orders VALUES (-1, 9)")
+    last = await shop.run(*steps, retry_of=first)
+    assert shop.rows() == shop.rows("orders")
+    assert "8 known rows, 2 new or changed" in str(last.node.timeline)
+
+
+@pytest.mark.parametrize("steps", [(READERS["cursor"], UPSERT), (CLEAR, READ, INSERT)])
+async def test_a_retried_copy_or_refresh_equals_its_source(shop, steps):
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
+    first = await shop.run(*steps, state="FAILED")
+    assert not shop.history.machine.state.key_sets
+    change(shop, "UPDATE orders SET n = 9 WHERE id IN (1, 4)")
+    await shop.run(*steps, retry_of=first)
+    assert shop.rows() == shop.rows("orders")
+
+
+@pytest.mark.parametrize("write", [INSERT, UPSERT])
+async def test_a_retried_body_reads_a_changed_source(shop, write):
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
+    load = shop.load(
+        f"{{id: safe, type: try, retries: 1, delay: 50ms, body: [{READ}, {write}], "
+        "catch: [{steps: [{id: lost, type: raise, code: LOST}]}]}"
+    )
+    shop.sql(
+        "CREATE TRIGGER fix AFTER INSERT ON copies WHEN new.id = 1 "
+        "BEGIN UPDATE orders SET id = 0, n = 4 WHERE id = 4; END"
+    )
+    assert (await load.outcome()).state == "COMPLETED"
+    assert shop.rows() == shop.rows("orders")
+
+
+@pytest.mark.parametrize("dies_at", [1, 2, 3, 4])
+async def test_a_retry_survives_a_failover(shop, dies_at):
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
+    first = await shop.run(READ, INSERT, state="FAILED")
+    change(shop, "UPDATE orders SET id = 0, n = 4 WHERE id = 4")
+    load = shop.load(READ, INSERT, retry_of=first)
+    load.die_at(lambda _: load.attempts == 1 and load.node.words == dies_at)
+    assert (await load.outcome()).state == "COMPLETED"
+    assert shop.rows() == shop.rows("orders")
+
+
+async def test_combined_rows_are_retried_only_if_they_are_unchanged(shop):
+    steps = READ, "{id: whole, type: combine}", INSERT
+    first = await shop.run(*steps, "{id: oops, type: raise, code: LATE}", state="FAILED")
+    await shop.run(*steps, retry_of=first)
+    change(shop, "DELETE FROM orders WHERE id = 6")
+    refused = await shop.run(*steps, retry_of=first, state="FAILED")
+    assert "step whole takes them as a whole" in refused.result.error
+    assert shop.ids() == [1, 2, 3, 4, 5, 6]
+
+
+async def test_a_changed_lookup_does_not_repeat_the_write_of_its_document(shop):
+    steps = READ.replace("ORDER BY id", "WHERE id = :id, parameters: {id: '2'}"), INSERT
+    first = await shop.run(*steps)
+    change(shop, "UPDATE orders SET n = 9")
+    await shop.run(*steps, retry_of=first)
+    assert shop.rows() == [(2, 2)]
+
+
+async def test_read_records_end_with_a_completion_or_expire(shop):
+    await shop.run(READ, INSERT, "{id: oops, type: raise, code: LATE}", state="FAILED")
+    await shop.run(READ, INSERT)
+    assert list(shop.history.machine.state.key_sets) == ["reads:e1"]
+    shop.history.at_ms += 31 * 24 * 3_600_000
+    await shop.run(READ)
+    assert not shop.history.machine.state.key_sets
