@@ -4,7 +4,7 @@ Invariant: any worker that resumes from a cursor reads the same records, so a ch
 to store the cursor.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from molecule.component.formats.records import (
 )
 from molecule.component.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.expression.expression import data_error
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.runtime import error_details
 
@@ -120,13 +120,15 @@ class PartReader:
             self._read_error = error
         if self._read_error is not None:
             if not documents and not bad:
-                raise data_error(f"{self._name}: {self._read_error}", field="format") from None
+                raise data_error(f"{self.name}: {self._read_error}", field="format") from None
             is_last = False
         return Parts(tuple(documents), tuple(bad), self.cursor, is_last)
 
     @property
-    def _name(self) -> str:
-        return str(self._document.value.name)
+    def name(self) -> str:
+        """The name of the content in messages."""
+        value = self._document.value
+        return value.name if isinstance(value, Stored) else f"document {self._document.id}"
 
     def _records_from(self, number: int) -> Iterator[ReadResult]:
         return (record for record in self._source if record.number >= number)
@@ -136,11 +138,5 @@ class PartReader:
         excerpt = Document(
             excerpt.id, excerpt.value, "application/octet-stream", excerpt.properties
         )
-        details = error_details.from_facts(record_facts(record, self._name))
-        return BadPart(excerpt, f"{self._name}:{record.place}: {record.reason}", details)
-
-
-def can_stream_split(steps: Sequence[Any], index: int) -> bool:
-    """Return True if the step can split as a stream and is directly followed by a `foreach`."""
-    following = steps[index + 1 : index + 2]
-    return steps[index].spec.streams and bool(following) and following[0].spec.per == "block:each"
+        details = error_details.from_facts(record_facts(record, self.name))
+        return BadPart(excerpt, f"{self.name}:{record.place}: {record.reason}", details)

@@ -29,7 +29,9 @@ class BatchedExecution(Execution):
 
     def __init__(self, *arguments, batch_rows, **options):
         super().__init__(*arguments, **options)
-        self.limits = self.limits.model_copy(update={"batch_rows": batch_rows})
+        window = min(batch_rows, self.limits.effects_per_checkpoint_max)
+        sizes = {"batch_rows": batch_rows, "effects_per_checkpoint_max": window}
+        self.limits = self.limits.model_copy(update=sizes)
         self.documents = InMemoryDocuments()
         self.documents.contents = self.stored.contents
         self.batch_calls = []

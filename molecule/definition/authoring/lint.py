@@ -15,7 +15,6 @@ from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.authoring import (
     hardcoded_secrets,
-    large_files,
     list_mistakes,
     overwritten_files,
     variable_mistakes,
@@ -86,7 +85,6 @@ def lint_parsed(
         list_mistakes.warn(definition, roots[definition.file], findings)
         overwritten_files.warn(definition, findings)
         warnings += variable_mistakes.warnings(definition)
-        large_files.warn(definition, roots[definition.file], findings)
         warnings += findings.warnings_in_order()
     error_positions = {(finding.file, finding.line, finding.column) for finding in errors}
     other_warnings = [

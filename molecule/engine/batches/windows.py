@@ -41,20 +41,27 @@ def packed(run: Run, listed: DocumentList) -> DocumentList:
 
 
 def load_requests(run: Run, frame: Effects) -> None:
-    """Replace the start of an operation's current batch by its documents."""
-    current = frame.sequence.documents[frame.next]
-    size = _window_rows(run, current)
-    head, *rest = current.value.divide(current, size) if current.value.count > size else [current]
-    replace_current(frame, [*run.lists.documents([head]), *rest])
+    """Replace the start of an operation's remaining input by ordinary documents."""
+    current, items = frame.sequence.documents[frame.next], frame.sequence.documents.items
+    remaining = DocumentList(items[frame.next :])
+    # Requests that are prepared together share a window, because they are checked together.
+    size = _window_rows(max(run.limits.batch_rows, run.limits.effects_per_checkpoint_max), current)
+    if frame.batching is not None:
+        size = min(size, current.value.count)
+    loaded = run.lists.documents(remaining.between(0, size))
+    _replace_remaining(frame, [*loaded, *remaining.between(size, remaining.count)])
     inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
     progress.record_step(run, frame.node, inputs, 0, started_at_ms, done=frame.removed)
 
 
 def replace_current(frame: Effects, parts: list[Document]) -> None:
     """Replace the current batch by its parts, and remove the finished documents from the input."""
-    items = frame.sequence.documents.items
-    frame.removed += count_documents(items[: frame.next])
-    frame.sequence.documents = DocumentList([*parts, *items[frame.next + 1 :]])
+    _replace_remaining(frame, [*parts, *frame.sequence.documents.items[frame.next + 1 :]])
+
+
+def _replace_remaining(frame: Effects, remaining: list[Document]) -> None:
+    frame.removed += count_documents(frame.sequence.documents.items[: frame.next])
+    frame.sequence.documents = DocumentList(remaining)
     frame.next = 0
 
 
@@ -67,7 +74,7 @@ def load_iterations(run: Run, block: Foreach) -> None:
 
     block.loaded = {one: block.loaded.get(one) or read(one, 1) for one in block.active}
     for first in inputs.between(block.next * size, block.next * size + 1):
-        rows = read(block.next, max(_window_rows(run, first) // size, 1))
+        rows = read(block.next, max(_window_rows(run.limits.batch_rows, first) // size, 1))
         for number, start in enumerate(range(0, len(rows), size), block.next):
             block.loaded[number] = rows[start : start + size]
     inputs.window = DocumentList(chain.from_iterable(block.loaded.values()))
@@ -87,6 +94,6 @@ def open_inputs(run: Run, block: Scope) -> None:
         run.lists.index(block.inputs)
 
 
-def _window_rows(run: Run, item: Document) -> int:
+def _window_rows(wanted: int, item: Document) -> int:
     row_bytes: int = item.value.row_bytes if is_batch(item) else 1
-    return max(min(run.limits.batch_rows, _ROWS_MAX, _BYTES_MAX // max(row_bytes, 1)), 1)
+    return max(min(wanted, _ROWS_MAX, _BYTES_MAX // max(row_bytes, 1)), 1)

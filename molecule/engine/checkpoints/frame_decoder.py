@@ -161,9 +161,8 @@ class FrameDecoder:
         stream_codec.restore(block, tree)
         block.parents = Parents(self.documents(tree["parents"]))
         if tree["child"] is not None:
-            steps = (block.sequence.steps[block.sequence.index + 1],)
             records = None if block.batch_start is None else DocumentList(self._parts[block.scope])
-            block.inner = self.sequence(tree["child"], steps, block, "parts", records)
+            block.inner = self.sequence(tree["child"], block.steps, block, "parts", records)
         return block
 
     def _foreach(self, block: Foreach, tree: Mapping[str, Any]) -> Foreach:

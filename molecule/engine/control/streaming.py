@@ -1,6 +1,7 @@
-"""Stream stored documents that are larger than memory into the following `foreach`.
+"""Split stored documents that are larger than memory, one batch of records at a time.
 
-A batch of records is read, the `foreach` processes it, and then the next batch is read.
+If a `foreach` follows, it processes each batch before the next is read. Otherwise the records
+become an ordinary long list.
 
 Invariant: each document has the id it would have if the file were split at once. A position refers
 to the current batch by its cursor, so neither memory nor checkpoints grow with the file.
@@ -8,7 +9,7 @@ to the current batch by its cursor, so neither memory nor checkpoints grow with 
 
 from functools import partial
 
-from molecule.component.streaming_split import START, can_stream_split
+from molecule.component.streaming_split import START
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.batches import windows
 from molecule.engine.flow import body_retries, error_catching, step_contexts, step_outcomes
@@ -27,12 +28,11 @@ BAD_RECORD = "bad_record"
 
 
 def should_stream(sequence: Sequence) -> bool:
-    """Return True if the next step splits stored documents for a following `foreach`."""
+    """Return True if the next step splits stored documents."""
     node = sequence.steps[sequence.index]
     if not node.spec.streams or node.output.mode is not OutputMode.REPLACE:
         return False
-    is_stored = any(type(document.value) is Stored for document in sequence.documents)
-    return is_stored and can_stream_split(sequence.steps, sequence.index)
+    return any(type(document.value) is Stored for document in sequence.documents)
 
 
 def start(run: Run, sequence: Sequence) -> None:
@@ -68,7 +68,7 @@ def read_next(run: Run, block: Streamed) -> None:
             _pass_unsplit(run, block, continuing)
             return
         run.register_parent(block.sequence, document)
-    size = child_executions.read_batch_size(run, _foreach(block))
+    size = child_executions.read_batch_size(run, _next_step(block)) if block.steps else 1
     run.call(block, ReadParts(run.next_number(), block.node, document, block.cursor, size))
 
 
@@ -89,8 +89,8 @@ def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
         failure = Failure(
             ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path, details=bad.details
         )
-        # Once corrected and redriven, the record continues at the `foreach` like the others.
-        run.dead_letter(bad.document, failure, stood_at=_foreach(block).path, counts=True)
+        # Once corrected and redriven, the record continues at the next step like the others.
+        run.dead_letter(bad.document, failure, stood_at=_next_step(block).path, counts=True)
         body_retries.on_dead_letter(block.sequence, bad.document)
         step_outcomes.mark_lost(block.sequence, bad.document)
     block.batch_start, block.cursor, block.is_last = block.cursor, batch.cursor, batch.is_last
@@ -142,12 +142,13 @@ def _pass_unsplit(run: Run, block: Streamed, continuing: list[Document] | None) 
 
 def _start_batch(run: Run, block: Streamed, documents: DocumentList) -> None:
     block.emitted += len(documents)
-    block.inner = Sequence((_foreach(block),), documents, block, "parts")
+    block.inner = Sequence(block.steps, documents, block, "parts")
     run.ready.append(block.inner)
 
 
-def _foreach(block: Streamed) -> StepNode:
-    return block.sequence.steps[block.sequence.index + 1]
+def _next_step(block: Streamed) -> StepNode:
+    """Return the step after the `split`, or the `split` itself if it is the last."""
+    return block.sequence.steps[: block.sequence.index + 2][-1]
 
 
 def _complete(run: Run, block: Streamed) -> None:
@@ -162,6 +163,6 @@ def _complete(run: Run, block: Streamed) -> None:
         block.emitted,
     )
     run.record_in_timeline(sequence, block.node, note)
-    if block.emitted:
+    if block.emitted and block.steps:
         sequence.index += 1  # skip the `foreach`, which has already processed the records
     run.complete(sequence, block.outputs)

@@ -60,8 +60,11 @@ def failed_inputs(run: Run, block: Try) -> DocumentList:
         if mark.id.startswith(_ALL):
             names.intersection_update(mark.value)
         else:
-            sources = map(block.inputs.find_ancestor, run.lists.ids([mark]))
-            names.difference_update(source.id for source in sources if source)
+            for name in run.lists.ids([mark]):
+                source = block.inputs.find_ancestor(name)
+                if source is None or (is_batch(mark) and f".{EMPTY}:" in name):
+                    return DocumentList()  # The row may hold data of any input.
+                names.discard(source.id)
     return run.lists.select(block.inputs, names.__contains__)
 
 
@@ -106,15 +109,16 @@ def _has_retries_left(block: Try) -> bool:
 def _marks(block: Try, documents: list[Document]) -> Iterator[Document]:
     """Yield marks for the inputs whose data may be in these documents.
 
-    A batch that descends from several inputs is its own mark.
+    A batch that may descend from several inputs is its own mark.
     """
     is_mixed = _combines(block)
     for item in documents:
         source = None if f".{EMPTY}:" in item.id else block.inputs.find_ancestor(item.id)
-        if source is not None:
-            yield Document(source.id, None)
-        elif is_batch(item) and f".{EMPTY}:" not in item.id:
+        if is_batch(item) and (source is None or block.inputs.has_batches):
+            is_mixed = is_mixed or f".{EMPTY}:" in item.id
             yield item
+        elif source is not None:
+            yield Document(source.id, None)
         else:
             is_mixed = True
     if not is_mixed:

@@ -151,7 +151,7 @@ def rewind(run: Run) -> int:
         sequence.dropped = False
         inner = sequence.inner
         # A streaming step includes the `foreach` after it.
-        end = sequence.index + (2 if isinstance(inner, Streamed) else 1)
+        end = sequence.index + 1 + (len(inner.steps) if isinstance(inner, Streamed) else 0)
         current.extend(step.path for step in sequence.steps[:end][-1:])
         if isinstance(inner, Batched) and sequence is run.failed_sequence:
             sequence.inner = None  # Its output already has some rows of the batch that failed.

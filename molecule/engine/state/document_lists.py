@@ -201,7 +201,7 @@ class DocumentList:
     def find(self, name: DocumentId) -> Document | None:
         """Return the document with this id, or None. A row of a batch may lack its value."""
         item = self.find_item(name)
-        if item is not None or not self.has_batches:
+        if not self.has_batches or (item is not None and not is_batch(item)):
             return item
         if self.index is not None:
             return None if self.index.position(name) == ABSENT else Document(name, None)

@@ -348,6 +348,12 @@ class Streamed:
     is_copy: bool = False
     started_at_ms: int = 0
 
+    @property
+    def steps(self) -> tuple[StepNode, ...]:
+        """The `foreach` that follows, if there is one."""
+        following = self.sequence.steps[self.sequence.index + 1 :][:1]
+        return tuple(step for step in following if step.spec.per == "block:each")
+
 
 @dataclass(slots=True, eq=False)
 class Try:

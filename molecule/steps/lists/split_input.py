@@ -19,7 +19,7 @@ def select_contents(
     Raises `StepError` (data) if there is no input, or no file whose name matches `pattern`.
     """
     if isinstance(document.value, Stored):
-        message = "format: stored bytes can only be split directly before a foreach"
+        message = "format: the records of stored bytes cannot go into one document; remove `output`"
         raise data_error(message, field="format")
     value = input_value(document, path)
     if path[-1:] == ("content",) and _is_file(parent := input_value(document, path[:-1])):

@@ -21,6 +21,7 @@ from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
+from molecule.expression.expression import data_error
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.naming.ids import Digest, DocumentId
@@ -73,7 +74,7 @@ class RecordReader:
                 reader = PartReader(document, step.component.declared(), chunks, cursor)
             batch = reader.take(size=size, until=until)
             for warning in reader.report.take_warnings():
-                source = document.value.name
+                source = reader.name
                 _log.warning("input_may_be_misread", step=step.path, source=source, reason=warning)
             if not cursor.is_legacy:
                 self._open[step.path, document.id, batch.cursor] = reader
@@ -103,9 +104,17 @@ class RecordReader:
         return parts
 
     def _chunks(
-        self, stored: Stored, loop: asyncio.AbstractEventLoop, offset: int
+        self, stored: object, loop: asyncio.AbstractEventLoop, offset: int
     ) -> Iterator[bytes]:
         """Yield the document's bytes from `offset`; this runs in the reader thread."""
+        if isinstance(stored, bytes):  # A small file among large ones.
+            yield stored[offset:]
+            return
+        if not isinstance(stored, Stored):
+            message = (
+                "format: a list with stored files can only be split if all documents are bytes"
+            )
+            raise data_error(message, field="format")
         begins = 0
         for part in stored.parts:
             ends = begins + part.size_bytes
