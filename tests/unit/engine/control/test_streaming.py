@@ -75,7 +75,7 @@ def test_positions_do_not_grow_with_the_file() -> None:
 
 def test_other_steps_refuse_stored_bytes_and_say_what_to_do() -> None:
     fields = {
-        "{id: rows, type: split, format: csv}": "can only be split directly before a foreach",
+        "{id: rows, type: split, format: csv, output: {into: a}}": "remove `output`",
         "{id: rows, type: map, to: {n: a}}": "too large to use in an expression; split it first",
     }
     for step, message in fields.items():
