@@ -24,6 +24,7 @@ from molecule.design.task_input import TaskInput
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json, payload
+from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.errors import InvalidInput, StepError
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
@@ -71,7 +72,9 @@ def _case(
     values: Mapping[str, Any],
     steps: Mapping[str, StepNode],
 ) -> dict[str, Any]:
-    if any(isinstance(document.value, Stored) for document in documents):
+    if any(
+        isinstance(one.value, Stored) or one.media_type == SUMMARY_MEDIA_TYPE for one in documents
+    ):
         raise InvalidInput("the execution's input is a stored file, which a test case cannot hold")
     has_failed = execution["state"] == ExecutionState.FAILED
     step = steps.get(execution["step"]) if has_failed else None

@@ -16,7 +16,7 @@ SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
 BATCH_ROWS: Final = DEFAULT_BATCH_SIZE.rows
 BATCH_BYTES: Final = 8 * 1024 * 1024
 """The size of a batch's values as JSON, beyond which no more rows are added."""
-_BATCHES_MAX: Final = 16_384
+BATCHES_MAX: Final = 16_384
 """Every checkpoint lists all batches."""
 
 
@@ -146,9 +146,9 @@ class ListBuilder:
                 part = rows.slice(start, min(start + self.size.rows, len(rows)))
                 self._add_batch(replace(part, ids=None))
             return
-        if len(self._batches) >= _BATCHES_MAX:
+        if len(self._batches) >= BATCHES_MAX:
             raise StepError(
-                f"the list is longer than the limit of {_BATCHES_MAX} batches, after {self.count} "
+                f"the list is longer than the limit of {BATCHES_MAX} batches, after {self.count} "
                 "documents; read the data in several parts",
                 error_class=ErrorClass.LIMIT,
                 error_code="batches_max",

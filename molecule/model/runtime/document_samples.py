@@ -38,10 +38,14 @@ def of_input(content: bytes) -> bytes:
     text, decoder = content.decode(), json.JSONDecoder(parse_int=str, parse_float=str)
     total, end, sample_end = 0, 0, 1
     while start := _NEXT_DOCUMENT.match(text, end):
-        _, end = decoder.raw_decode(text, start.end())
-        total += 1
-        if total <= DOCUMENTS_MAX:
-            sample_end = end
+        entry, end = decoder.raw_decode(text, start.end())
+        match entry:
+            case {"value": {"$bytes": {"batch": {"count": str(count)}}, **others}} if not others:
+                total += int(count)
+            case _:
+                total += 1
+                if total <= DOCUMENTS_MAX:
+                    sample_end = end
     documents = payload.decode_documents(f"{text[:sample_end]}]".encode())
     return take(documents, total=total, size_max=INPUT_SIZE_MAX)
 

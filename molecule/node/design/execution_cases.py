@@ -45,7 +45,7 @@ class ExecutionCaseQueries:
         if row is None:
             raise NotFound(f"the input of {name} is not stored; it is volatile or has been purged")
         files = {
-            "input": await self.payloads.read_row(row) or b"[]",
+            "input": await self.payloads.expand(await self.payloads.read_row(row)) or b"[]",
             "package": await self.sources.package(
                 find_version(self.state(), process, execution["version"])
             ),

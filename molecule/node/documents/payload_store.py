@@ -14,6 +14,7 @@ import structlog
 
 from molecule.config import Limits
 from molecule.model.document import DocumentRef
+from molecule.model.encoding import long_results
 from molecule.model.errors import (
     DiskFailed,
     LimitExceeded,
@@ -51,6 +52,15 @@ class LocalDocumentStore(Protocol):
     async def put(self, content: bytes, awaits: str | None = None, /) -> DocumentRef:
         """Store `content`, and return once it is on disk."""
         ...
+
+    async def expand(self, content: bytes) -> bytes:
+        """Return encoded documents without batches, or their summary if they are too large."""
+        return await long_results.expand(
+            content,
+            lambda part: self.get(part.digest),
+            asyncio.to_thread,
+            bytes_max=self._limits.document_bytes_max,
+        )
 
     async def get(self, digest: Digest) -> bytes | None:
         """Return the verified content, or None if this node does not have it."""

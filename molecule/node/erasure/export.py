@@ -4,8 +4,7 @@ import asyncio
 from typing import Any, Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.config import Limits
-from molecule.model.encoding import long_results, lossless_json
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import LetterId
@@ -25,8 +24,8 @@ _PAGE_BYTES: Final = 4 * 1024 * 1024
 class Exporter:
     """Reads the content of findings."""
 
-    def __init__(self, sources: Sources, read: Read, limits: Limits) -> None:
-        self._sources, self._read, self._limits = sources, read, limits
+    def __init__(self, sources: Sources, read: Read) -> None:
+        self._sources, self._read = sources, read
         self._dead_letters = sources.dead_letters()
 
     async def page(self, environment: str, findings: list[Finding], cursor: str) -> ExportPage:
@@ -95,13 +94,8 @@ class Exporter:
         if row is None:
             return None
         content = await payloads.read_row(row)
-        if slot == "result":
-            content = await long_results.expand(
-                content,
-                lambda part: payloads.get(part.digest),
-                asyncio.to_thread,
-                bytes_max=self._limits.document_bytes_max,
-            )
+        if slot in ("input", "result"):
+            content = await payloads.expand(content)
         return await asyncio.to_thread(_parsed, content.decode(errors="replace"))
 
 

@@ -79,7 +79,7 @@ class ErasureHandlers:
         search = self._new_search(call)
         findings = await search.run()
         findings += self._unknown(search, findings)
-        exporter = Exporter(self._sources, call.read, self._config.limits)
+        exporter = Exporter(self._sources, call.read)
         return await exporter.page(call.name, findings, call.arguments.get("cursor", ""))
 
     def _new_search(self, call: _Call) -> Search:

@@ -14,6 +14,7 @@ import fnmatch
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Executor
+from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice
@@ -23,6 +24,7 @@ from molecule.component.config import Config
 from molecule.component.formats import records
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read, read_all
+from molecule.component.formats.streaming.long_files import read_guarded
 from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.spec import Field
 from molecule.component.triggering import (
@@ -43,6 +45,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
+from molecule.scratch_files import spooled
 from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer, log_warnings
 from molecule.triggers.watch.archiving import Archiver, MoveResult
 from molecule.triggers.watch.file_records import (
@@ -67,6 +70,7 @@ from molecule.triggers.watch.folder_scanner import (
 from molecule.triggers.watch.grown_files import Readings, unchanged_records
 from molecule.triggers.watch.markers import Markers
 from molecule.triggers.watch.sampling import TriggerSample, no_sample
+from molecule.triggers.watch.whole_file import WholeFile
 
 _FILES_OPEN_MAX: Final = 10_000
 """Maximum number of files with unfinished executions. It is high so that executions that wait for
@@ -165,6 +169,7 @@ class FileTrigger(ABC):
         self._per_document = config.text("per") == "document"
         default = "new_records" if self._per_document else "all_records"
         self._skips_submitted = (config.optional_text("if_grown") or default) == "new_records"
+        self._batch_size = config.limits.batch_size
         self._stable_ms = config.duration_ms("stable_for")
         self._every_s = config.duration_ms("every") / 1000
         self._by_age = config.text("order") == "age"
@@ -404,7 +409,7 @@ class FileTrigger(ABC):
                 with dedicated_thread() as thread:
                     await self._submit_records(context, reading, parsed, thread)
             else:
-                parsed = read_all(content.chunks(), declared)
+                parsed = read_guarded(content.chunks(), declared)
                 added = (record for record in parsed if record.number >= skipped)
                 await self._submit_whole(context, reading, added)
         except FileChanged:
@@ -457,6 +462,7 @@ class FileTrigger(ABC):
             record_bytes_max=client.file_bytes_max if whole else client.record_bytes_max,
             layout=self._layout,
             members=self._members,
+            spool=spooled,
         )
 
     async def _submit_records(
@@ -490,19 +496,15 @@ class FileTrigger(ABC):
     async def _submit_whole(
         self, context: TriggerContext, reading: FileProgress, parsed: Iterator[records.ReadResult]
     ) -> None:
-        documents: list[Document] = []
-        for record in await asyncio.to_thread(lambda: list(parsed)):
-            if isinstance(record, records.BadRecord):
-                reading.add_bad_record(record)
-            else:
-                documents.append(reading.document(len(documents), record))
-        await asyncio.to_thread(reading.content.check_unchanged)
-        reading.through = 1
         submissions = []
-        if documents:
-            stamp = self._stamp(context, reading, documents, 0)
-            if stamp is not None:
-                submissions.append(reading.submission(documents, "event", stamp))
+        with closing(WholeFile(reading, self._batch_size)) as whole:
+            await asyncio.to_thread(whole.read, parsed)
+            await asyncio.to_thread(reading.content.check_unchanged)
+            await whole.report_bad_records(context)
+            first = whole.first_documents
+            if first and (stamp := self._stamp(context, reading, first, 0)):
+                submissions.append(reading.submission(await whole.upload(context), "event", stamp))
+        reading.through = 1
         reading.failed_before += await context.submit(submissions, reading.record(closed=True))
 
     def _submission(

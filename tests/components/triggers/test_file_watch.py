@@ -26,7 +26,7 @@ from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 CSV = "carrier,delay\n" + "".join(f"UA,{number}\n" for number in range(2500))
 
 
-def a_trigger(**fields: str) -> Trigger:
+def a_trigger(batch_rows: int = Limits().batch_rows, **fields: str) -> Trigger:
     wanted = {
         "pattern": "flights-*.csv",
         "per": "document",
@@ -38,7 +38,7 @@ def a_trigger(**fields: str) -> Trigger:
         f"molecule: 1\nprocess: late\ntrigger:\n  type: file.watch\n  connection: inbox\n{body}\n"
         "steps: [{id: a, type: stop}]\n"
     )
-    parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
+    parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(batch_rows=batch_rows))
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]
     made: Trigger = parsed.definition.trigger.component
     return made

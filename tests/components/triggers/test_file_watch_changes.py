@@ -147,7 +147,7 @@ async def test_an_unread_file_whose_name_is_taken_again_is_reported(tmp_path, ov
     assert_tidy(tmp_path, cluster, [f"done/{NAME}", f"failed/{NAME}"])
 
 
-@pytest.mark.parametrize(("per", "reader"), [("document", "read"), ("event", "read_all")])
+@pytest.mark.parametrize(("per", "reader"), [("document", "read"), ("event", "read_guarded")])
 async def test_a_transient_read_error_is_retried(tmp_path, monkeypatch, per, reader):
     errors = [OSError(errno.ESTALE, os.strerror(errno.ESTALE))] * 2
 

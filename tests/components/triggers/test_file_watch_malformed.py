@@ -105,4 +105,4 @@ async def test_per_event_a_packed_bomb_goes_to_failed_before_it_fills_the_memory
     cluster = Cluster(finished=True)
     await live(tmp_path, cluster, a_trigger(per="event", compression="gzip"))
     assert (cluster.executions, names(tmp_path)) == ({}, ["failed/flights-1.csv"])
-    assert "memory" in cluster.bad[0][1]
+    assert "decompression bomb" in cluster.bad[0][1]

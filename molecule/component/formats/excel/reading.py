@@ -43,7 +43,9 @@ def excel_records(
     chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
 ) -> Iterator[ReadResult]:
     """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
-    content = join_chunks(chunks, _LONG_FILE_BYTES_MAX if options.in_blocks else None)
+    content = join_chunks(
+        chunks, _LONG_FILE_BYTES_MAX if options.in_blocks or options.spool else None
+    )
     try:
         title, rows, skipped = sheet_rows(content, layout, options)
         yield from _SheetReader(title, options, layout).records(rows, skipped)

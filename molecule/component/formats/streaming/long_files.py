@@ -21,7 +21,12 @@ _EXPANSION_MAX: Final = 500
 
 
 def read_long(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
-    """Read like `read`, except that results may be `RecordBlock`s and their numbers are arbitrary.
+    """Read like `read_guarded`, but results may be `RecordBlock`s and have arbitrary numbers."""
+    return _joined(read_guarded(chunks, replace(options, in_blocks=True)))
+
+
+def read_guarded(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+    """Read like `read`, for callers that keep the records outside memory.
 
     Also raises `UnreadableInput` for a decompression bomb, but never where `read_all` succeeds.
     """
@@ -34,8 +39,10 @@ def read_long(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRes
             input_bytes += len(chunk)
             yield chunk
 
-    for record in _joined(read(counted(), replace(options, in_blocks=True))):
-        if not isinstance(record, BadRecord):
+    for record in read(counted(), options):
+        if isinstance(record, BadRecord):
+            output_bytes += len(record.content) + RECORD_BYTES
+        else:
             count = len(record.value) if isinstance(record, RecordBlock) else 1
             output_bytes += record.size_bytes + count * RECORD_BYTES
         if output_bytes > free_bytes and output_bytes > input_bytes * _EXPANSION_MAX:

@@ -20,6 +20,7 @@ from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json, payload
+from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
@@ -134,7 +135,8 @@ class RecoveryActions:
             return _refuse(call, view, f"{call.name} cannot be retried", error)
         (submission,) = request.submissions
         edits = call.arguments.get("documents") or {}
-        submission.input = edit_input(submission.input, edits, execution=call.name)
+        content = await self._payloads.expand(submission.input)
+        submission.input = edit_input(content, edits, execution=call.name)
         if call.arguments.get("plan"):
             return view
         if warnings and not call.arguments.get("repeat"):
@@ -246,6 +248,11 @@ def edit_input(content: bytes, edits: Mapping[str, Any], *, execution: str) -> b
     documents = payload.decode_documents(content) if content else ()
     if not documents:
         raise InvalidInput(f"execution {execution} has no input documents: retry it unchanged")
+    if documents[0].media_type == SUMMARY_MEDIA_TYPE:
+        raise InvalidInput(
+            f"the input of execution {execution} is too large to edit (document_bytes_max): "
+            "correct the file and deliver it again, or retry it unchanged"
+        )
     editable = [_marked(one.id, "") for one in documents if not isinstance(one.value, Stored)]
     edits = {_marked(name, ""): value for name, value in edits.items()}
     if unknown := sorted(set(edits) - set(editable)):

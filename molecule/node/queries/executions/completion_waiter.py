@@ -15,7 +15,7 @@ from molecule.cluster.rules.executions import http_responses
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
-from molecule.model.encoding import long_results, quoted_secrets
+from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.executions import GET_EXECUTION
@@ -178,12 +178,7 @@ class CompletionWaiter:
 
     async def _expand_batches(self, result: d.SubmitResult, *, bytes_max: int) -> None:
         stored = result.result
-        content = await long_results.expand(
-            stored,
-            lambda part: self._payloads.get(part.digest),
-            asyncio.to_thread,
-            bytes_max=self._limits.document_bytes_max,
-        )
+        content = await self._payloads.expand(stored)
         if len(content) > bytes_max:
             omit_documents(result)
         elif content is not stored:

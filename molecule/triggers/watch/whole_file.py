@@ -1,0 +1,133 @@
+"""Turn a watched file of any size into the input of one execution, in bounded memory.
+
+The first records stay ordinary documents, from which the node computes keys and samples. The others
+become batches. Batches and bad records wait in a temporary file, so that nothing of an unreadable
+file reaches the cluster.
+
+Invariant: the batches hold exactly the documents that a submission without batches would.
+"""
+
+import asyncio
+from collections.abc import Iterable, Iterator
+from dataclasses import asdict, replace
+from functools import partial
+from typing import Final
+
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCHES_MAX
+from molecule.component.formats.records import BadRecord, ReadResult, UnreadableInput
+from molecule.component.triggering import TriggerContext
+from molecule.model.document import Batch, Document
+from molecule.model.encoding import payload, row_batches
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.settings.batch_size import BatchSize
+from molecule.scratch_files import EncryptedFile
+from molecule.triggers.watch.file_records import FileProgress
+
+_BAD_RECORDS_PER_COMMAND: Final = 200
+_UPLOAD_MS_MAX: Final = 30 * 60 * 1_000
+"""The time for which `TriggerContext.keep` retains a part."""
+_Span = tuple[int, int]
+
+
+class WholeFile:
+    """The documents and bad records of one file."""
+
+    def __init__(self, reading: FileProgress, size: BatchSize) -> None:
+        self._reading, self._size = reading, size
+        self.first_documents: list[Document] = []
+        self._file: EncryptedFile | None = None
+        self._batches: list[tuple[_Span, partial[Batch], Document]] = []
+        self._bad: list[BadRecord] = []
+        self._earlier_bad: list[_Span] = []
+
+    def close(self) -> None:
+        if self._file is not None:
+            self._file.close()
+
+    def read(self, records: Iterable[ReadResult]) -> None:
+        """Consume the records. Blocks, and raises `UnreadableInput` and `OSError`."""
+        for documents in self._document_runs(records):
+            if not self.first_documents:
+                self.first_documents = documents
+                continue
+            if len(self._batches) >= BATCHES_MAX:
+                raise UnreadableInput(
+                    f"the file is longer than the limit of {BATCHES_MAX} batches; divide it, or "
+                    "watch it with `per: document`"
+                )
+            rows = _with_sorted_keys(Rows.of_documents(documents))
+            rows = replace(rows, ids=None, first=int(documents[0].id))
+            batch = partial(
+                Batch, count=len(rows), row_bytes=rows.size_bytes // len(rows), first=rows.first
+            )
+            like = Document(documents[0].id, None, rows.media_type, rows.properties)
+            self._batches.append((self._write(row_batches.encode(rows)), batch, like))
+
+    async def report_bad_records(self, context: TriggerContext) -> None:
+        """Commit all but the last few dead letters, which are left for the submission."""
+        reading = self._reading
+        for span in self._earlier_bad:
+            for fields in payload.decode_value(await asyncio.to_thread(self._read, span)):
+                reading.add_bad_record(BadRecord(**fields))
+            await context.submit((), reading.record(closed=False))
+        for record in self._bad:
+            reading.add_bad_record(record)
+
+    async def upload(self, context: TriggerContext) -> list[Document]:
+        """Store the batches in the cluster, and return the documents to submit."""
+        documents, started_ms = list(self.first_documents), context.now_ms()
+        for span, batch, like in self._batches:
+            part = await context.keep(await asyncio.to_thread(self._read, span))
+            documents.append(batch(part).held_by(like))
+            if context.now_ms() - started_ms > _UPLOAD_MS_MAX:
+                raise TimeoutError("storing its records in the cluster took more than half an hour")
+        return documents
+
+    def _document_runs(self, records: Iterable[ReadResult]) -> Iterator[list[Document]]:
+        run: list[Document] = []
+        count, size_bytes, rows_max = 0, 0, self._size.short_list_max
+        reported = self._reading.progress.rejected  # By a trigger that stopped before submitting.
+        for record in records:
+            if isinstance(record, BadRecord):
+                if (reported := reported - 1) < 0:
+                    self._add_bad(record)
+                continue
+            run.append(self._reading.document(count, record))
+            count, size_bytes = count + 1, size_bytes + record.size_bytes
+            if len(run) >= rows_max or size_bytes >= BATCH_BYTES:
+                yield run
+                run, size_bytes, rows_max = [], 0, self._size.rows
+        if run:
+            yield run
+
+    def _add_bad(self, record: BadRecord) -> None:
+        if len(self._bad) == _BAD_RECORDS_PER_COMMAND:
+            content = payload.encode_value(list(map(asdict, self._bad)))
+            self._earlier_bad.append(self._write(content))
+            self._bad = []
+        self._bad.append(record)
+
+    def _write(self, content: bytes) -> _Span:
+        file = self._file = self._file or EncryptedFile()
+        span = file.size, len(content)
+        file.write(file.size, content)
+        return span
+
+    def _read(self, span: _Span) -> bytes:
+        return self._file.read(*span) if self._file else b""
+
+
+def _with_sorted_keys(rows: Rows) -> Rows:
+    """Sort the fields of all objects, as the encoding of a submission does."""
+    columns = rows.columns and {name: _sorted(rows.columns[name]) for name in sorted(rows.columns)}
+    whole, own = rows.whole and _sorted(rows.whole), rows.own and _sorted(rows.own)
+    return replace(rows, columns=columns, whole=whole, own=own)
+
+
+def _sorted(column: Column) -> Column:
+    if column.kind is not Kind.ANY:
+        return column
+    result = Column.from_json(payload.encode_value(column.values), Kind.ANY, column.declared)
+    result.mixed = column.mixed
+    return result

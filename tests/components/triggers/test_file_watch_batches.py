@@ -1,0 +1,55 @@
+"""A long watched file starts one execution with batches that hold the usual documents."""
+
+import json
+
+import pytest
+
+from molecule.model.document import is_batch
+from molecule.model.encoding import payload, row_batches
+from molecule.model.runtime import document_samples
+from molecule.triggers.watch import whole_file
+from tests.components.trigger_fakes import Cluster
+from tests.components.triggers.test_file_watch import a_trigger, live
+
+CSV = "n,m\n" + "".join(f'{n},"a\nb"\n\n' if n % 4 else f"{n},b,c\n" for n in range(1, 22))
+JSON_LINES = "".join(
+    json.dumps({"n": n, "m": {"z": 10**25, "a": [{"y": 1, "x": 2}]}} if n != 7 else [n]) + "\n"
+    for n in range(16)
+)
+
+
+def submitted(cluster):
+    (submission,) = cluster.executions.values()
+    return payload.encode_documents(submission.documents)
+
+
+def expanded(cluster):
+    documents = []
+    for one in payload.decode_documents(submitted(cluster)):
+        rows = is_batch(one) and row_batches.decode(cluster.parts[one.value.parts[0]], one)
+        documents += rows.documents() if rows else [one]
+    return payload.encode_documents(documents, in_order=True)
+
+
+@pytest.mark.parametrize("batch_rows", [1, 3])
+@pytest.mark.parametrize("format_", ["csv", "json_lines"])
+async def test_batches_hold_the_documents_of_a_short_file(tmp_path, format_, batch_rows):
+    (tmp_path / "flights-1.csv").write_text(CSV if format_ == "csv" else JSON_LINES)
+    short, long = Cluster(), Cluster()
+    await live(tmp_path, short, a_trigger(per="event", format=format_))
+    await live(tmp_path, long, a_trigger(batch_rows, per="event", format=format_))
+    assert (len(short.parts), bool(long.parts)) == (0, True)
+    assert (expanded(long), long.bad) == (expanded(short), short.bad)
+    sample = json.loads(document_samples.of_input(submitted(long)))
+    assert (sample["total"], len(sample["documents"])) == (16, batch_rows)
+
+
+@pytest.mark.parametrize("dies_at", range(12))
+async def test_bad_records_are_reported_once_across_a_crash(tmp_path, monkeypatch, dies_at):
+    monkeypatch.setattr(whole_file, "_BAD_RECORDS_PER_COMMAND", 2)
+    (tmp_path / "flights-1.csv").write_text(CSV)
+    cluster = Cluster()
+    await live(tmp_path, cluster, a_trigger(7, per="event"), dies_at=dies_at)
+    await live(tmp_path, cluster, a_trigger(7, per="event"))
+    assert [place for place, _ in cluster.bad] == [f"flights-1.csv:{n}1" for n in range(1, 6)]
+    assert len(json.loads(expanded(cluster))) == 16
