@@ -1,5 +1,6 @@
 """The interface through which an expression reads a batch of rows, and its result for the batch."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -15,6 +16,11 @@ class Columns(Protocol):
     @property
     def names(self) -> tuple[str, ...] | None:
         """The fields of every row, or None unless all rows are objects with the same fields."""
+        ...
+
+    @property
+    def columns(self) -> Mapping[str, Column] | None:
+        """The column of each field in `names`, if the batch is stored by column."""
         ...
 
     @property

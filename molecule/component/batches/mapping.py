@@ -23,8 +23,10 @@ def evaluate_column(
 ) -> tuple[Column, Mapping[int, StepError]]:
     """Return an expression's results, which may include `NOTHING`, and its errors by row."""
     copied = (rows.columns or {}).get(expression.copied_field or "")
-    if copied is not None and copied.kind is not Kind.ANY:
+    if copied is not None and (copied.kind is not Kind.ANY or copied.is_arrow):
         return copied, {}
+    if expression.compiled is not None and (whole := expression.compiled.whole_rows(rows)):
+        return whole, {}
     evaluated = expression.over(rows, rows.properties, names)
     return typed_results(expression, rows, evaluated.values, names), evaluated.errors
 
@@ -144,4 +146,4 @@ def _as_list(value: Any) -> list[Any]:
 
 
 def _count_gaps(column: Column) -> int:
-    return column.values.count(NOTHING) if column.kind is Kind.ANY else 0
+    return column.values.count(NOTHING) if column.kind is Kind.ANY and not column.is_arrow else 0

@@ -1,11 +1,12 @@
 """Recognize a row of totals: a label, and numbers that are the sums of their columns."""
 
-import contextlib
 import math
 import re
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Final
+
+from molecule.model.encoding.columns import Column
 
 _LABEL: Final = re.compile(
     r"\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|totaal|totale):?\s*", re.IGNORECASE
@@ -55,33 +56,34 @@ class ColumnSums:
             for notation in (0, 1)
         )
 
-    def add_columns(self, columns: Sequence[Sequence[str]], count: int) -> None:
+    def add_columns(self, columns: Sequence[Column], count: int) -> None:
         """Add the next `count` rows, given by column."""
         for at in {at for at, _ in self._sums if at < len(columns)}:
-            lines = "\n".join(columns[at])
-            notations = [notation for notation in (0, 1) if (at, notation) in self._sums]
-            is_alike = "." not in lines and "," not in lines
-            total = None
-            for notation in notations:
-                if total is None or not is_alike:
-                    total = _column_sum(columns[at], lines, notation)
-                self._sums[at, notation] += total
+            for notation, total in enumerate(_column_sums(columns[at])):
+                self._sums[at, notation] = self._sums.get((at, notation), math.nan) + total
                 if math.isnan(self._sums[at, notation]):
                     del self._sums[at, notation]
         self._rows += count
 
     def _add_pending(self) -> None:
         columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
-        self.add_columns(columns, len(self._pending))
+        self.add_columns([Column(list(texts)) for texts in columns], len(self._pending))
         self._pending, self._pending_bytes = [], 0
 
 
-def _column_sum(fields: Sequence[str], lines: str, notation: int) -> float:
-    """Return the `_sum` of `lines`, which are the joined fields."""
-    if notation == 0:
-        with contextlib.suppress(ValueError):  # Most numbers need no translation.
-            return sum(map(float, filter(None, fields)))
-    return _sum(lines, notation)
+def _column_sums(column: Column) -> tuple[float, float]:
+    """Return the sum of a column's fields in each notation."""
+    if column.is_arrow:
+        from molecule.component.formats.delimited import _arrow_reading
+
+        if sums := _arrow_reading.sums(column):
+            return sums
+    lines = "\n".join(column.values)
+    try:
+        total: float = sum(map(float, filter(None, column.values)))  # Most need no translation.
+    except ValueError:
+        total = _sum(lines, 0)
+    return total, _sum(lines, 1) if "." in lines or "," in lines else total
 
 
 def _sum(lines: str, notation: int) -> float:

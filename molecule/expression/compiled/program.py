@@ -34,6 +34,7 @@ from molecule.expression.custom_function import Function
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
 from molecule.expression.script_function import ScriptCall
+from molecule.model.encoding.columns import Column, Kind
 from molecule.model.errors import StepError
 
 RUNS_BEFORE_COMPILING: Final = 32
@@ -45,6 +46,7 @@ _VARIANTS_MAX: Final = 16
 """How many functions are kept for different combinations of column types."""
 _GROWTH_MAX: Final = 20
 """The most bytes of JSON that one character becomes, after changes of case and escaping."""
+_ARROW_ROWS_MIN: Final = 8_192
 _LENGTH_MIN: Final = 256
 _DEPTH_MIN: Final = 200
 _STEPS_MIN: Final = 1_000_000
@@ -124,6 +126,16 @@ class CompiledProgram:
     def is_constant(self) -> bool:
         """True if the expression certainly does not read the document."""
         return self._analysis is not None and self._analysis.is_constant
+
+    def whole_rows(self, rows: Columns) -> Column | None:
+        """Return the results as an Arrow column, if the expression is `$` and that is possible."""
+        if self._analysis is None or self._analysis.tree != Path(DOCUMENT) or not rows.columns:
+            return None
+        if len(rows) < _ARROW_ROWS_MIN and not any(one.is_arrow for one in rows.columns.values()):
+            return None
+        from molecule.expression.compiled import _nested_arrays
+
+        return _nested_arrays.whole_rows(rows.columns, self._analysis.reader.length_max)
 
     def run_if_hot(self, document: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Call `run`, unless the expression has run only a few times or is usually declined."""
@@ -216,12 +228,14 @@ class CompiledProgram:
 
         constants = dict(zip(analysis.variables, variables, strict=True))
         columns, types = [], {}
+        tree, computed = _precompute(tree, rows)
         for item in find_inputs(tree):
             if item in constants:
                 column = [constants[item]] * len(rows)
                 types[item] = frozenset({type(constants[item])})
             else:
-                raw = _path_column(item.path, rows, documents)
+                path = item.path
+                raw = computed[path] if path in computed else _path_column(path, rows, documents)
                 column, types[item], unread = reader.column(raw, is_shallow=item.is_shallow)
                 declined.update(unread)
             columns.append(column)
@@ -299,6 +313,16 @@ class CompiledProgram:
             read = analysis.reader.shallow if item.is_shallow else analysis.reader.normalized
             values.append(read(value))
         return values
+
+
+def _precompute(tree: Node, rows: Columns) -> tuple[Node, dict[Path, list[Any]]]:
+    columns = (rows.columns or {}).items()
+    computed: dict[Path, list[Any]] = {}
+    if nested := {name: one for name, one in columns if one.is_arrow and one.kind is Kind.ANY}:
+        from molecule.expression.compiled import _nested_arrays
+
+        tree = _nested_arrays.precompute(tree, nested, computed)
+    return tree, computed
 
 
 def _expand_document(node: Node, fields: tuple[str, ...]) -> Node:

@@ -5,9 +5,10 @@ A step that leaves a column as it is passes on its compressed bytes without touc
 
 import base64
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
-from itertools import chain
-from typing import Any, Final
+from itertools import chain, pairwise
+from typing import Any, ClassVar, Final
 
 import orjson
 
@@ -33,6 +34,24 @@ class Kind(StrEnum):
     ANY = "any"
 
 
+@dataclass(slots=True)
+class Selection:
+    """A function that selects values by their position, with what the columns of a batch share."""
+
+    select: Callable[[list[Any]], list[Any]]
+    span: slice | None = None
+    listed: Sequence[int] | None = None
+    array: Any = None
+    """The indexes as an Arrow array, once a column has needed them."""
+
+    def __call__(self, values: list[Any]) -> list[Any]:
+        return self.select(values)
+
+    def indexes(self, count: int) -> Sequence[int]:
+        """Return the positions that are selected from so many values."""
+        return self.select(list(range(count))) if self.listed is None else self.listed
+
+
 class Column:
     """An immutable list of document values.
 
@@ -41,6 +60,7 @@ class Column:
     """
 
     __slots__ = ("_compressed", "_json", "_kind", "_size_bytes", "_values", "declared", "mixed")
+    is_arrow: ClassVar[bool] = False
 
     def __init__(self, values: list[Any], kind: Kind | None = None, declared: str = "") -> None:
         self._values: list[Any] | None = values
@@ -62,10 +82,15 @@ class Column:
     @classmethod
     def concat(cls, parts: Sequence["Column"]) -> "Column":
         """Return the values of one or more columns, in order and with their types."""
-        values = list(chain.from_iterable(part.values for part in parts))
         if all(part.mixed is None and part.declared == parts[0].declared for part in parts):
-            return cls(values, declared=parts[0].declared)
+            return next((part for part in parts if part.is_arrow), parts[0])._concat(parts)  # noqa: SLF001
+        values = list(chain.from_iterable(part.values for part in parts))
         return cls.of_typed(values, list(chain.from_iterable(part.value_types() for part in parts)))
+
+    def _concat(self, parts: Sequence["Column"]) -> "Column":
+        kinds = {part._kind for part in parts}  # noqa: SLF001
+        values = list(chain.from_iterable(part.values for part in parts))
+        return Column(values, kinds.pop() if len(kinds) == 1 else None, self.declared)
 
     @classmethod
     def from_json(cls, content: bytes, kind: Kind, declared: str = "") -> "Column":
@@ -109,12 +134,25 @@ class Column:
 
                 decompressed = cramjam.zstd.decompress(self._compressed, self._size_bytes)
                 self._json = bytes(decompressed)
-            elif self.kind is Kind.ANY:
-                self._json = payload.encode_value(self._values, in_order=True)
             else:
-                self._json = orjson.dumps(self._values)
+                self._json = self._to_json()
             self._size_bytes = len(self._json)
         return self._json
+
+    def _to_json(self) -> bytes:
+        if self.kind is Kind.ANY:
+            return payload.encode_value(self.values, in_order=True)
+        return orjson.dumps(self.values)
+
+    @property
+    def array(self) -> Any:
+        """The values as an Arrow array if `is_arrow`, and otherwise None."""
+        return None
+
+    @property
+    def packed(self) -> bytes:
+        """The compressed `array`, or `compressed` if there is none."""
+        return self.compressed
 
     @property
     def size_bytes(self) -> int:
@@ -139,6 +177,11 @@ class Column:
         if self.mixed is None:
             return self.with_values(select(self.values))
         return Column.of_typed(select(self.values), select(self.mixed))
+
+    def in_lists(self, offsets: Sequence[int], declared: str) -> "Column":
+        """Return the lists of the values between each two consecutive offsets."""
+        values = self.values
+        return Column([values[start:stop] for start, stop in pairwise(offsets)], Kind.ANY, declared)
 
     @property
     def has_types(self) -> bool:

@@ -1,13 +1,13 @@
 """Hold consecutive documents of a long list by column, and encode them as one compressed batch.
 
 A batch is the length of its header in four bytes, the header as JSON, and the compressed columns in
-the order of the header.
+the order of the header. A column is a JSON array or, in version 2, may be an Arrow array.
 
 Invariant: `Rows.documents` returns exactly the documents that the rows were made of, with their
 ids, properties, field types and field order.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain, compress, groupby, repeat, takewhile
 from typing import Any, Final
@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.model.document import Batch, Document
-from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.columns import Column, Kind, Selection
 from molecule.model.errors import DamagedData
 from molecule.model.field_types import (
     NO_TYPES,
@@ -26,7 +26,12 @@ from molecule.model.field_types import (
 from molecule.model.naming.ids import DocumentId
 from molecule.model.type_inheritance import has_types, inherited_types
 
+ARROW_RULES: Final = 9
+"""The first rules version in which every node can read batches with Arrow columns."""
 _VERSION: Final = 1
+_ARROW_VERSION: Final = 2
+_ARROW_ROWS_MIN: Final = 256
+"""Fewer rows are stored as JSON, which has no schema to pay for."""
 _LENGTH_BYTES: Final = 4
 _NAME_BYTES: Final = len('"":')
 _JSON: Final = "application/json"
@@ -244,18 +249,25 @@ class Rows:
 
     def where(self, mask: Sequence[object]) -> "Rows":
         """Return the rows whose entry in `mask` is true."""
-        return self if all(mask) else self._select(lambda values: list(compress(values, mask)))
+        return (
+            self
+            if all(mask)
+            else self._select(Selection(lambda values: list(compress(values, mask))))
+        )
 
     def take(self, indexes: Sequence[int]) -> "Rows":
         """Return the rows at these indexes, in that order."""
-        return self._select(lambda values: list(map(values.__getitem__, indexes)))
+        return self._select(
+            Selection(lambda values: list(map(values.__getitem__, indexes)), listed=indexes)
+        )
 
     def slice(self, start: int, stop: int) -> "Rows":
         """Return the rows from `start` up to `stop`."""
         is_whole = start == 0 and stop >= self.count
-        return self if is_whole else self._select(lambda values: values[start:stop])
+        span = slice(start, stop)
+        return self if is_whole else self._select(Selection(lambda values: values[span], span))
 
-    def _select(self, select: Callable[[list[Any]], list[Any]]) -> "Rows":
+    def _select(self, select: Selection) -> "Rows":
         def of(column: Column) -> Column:
             return column.select(select)
 
@@ -298,18 +310,21 @@ def _is_integer(column: Column) -> bool:
     return column.kind is Kind.INTEGER
 
 
-def encode(rows: Rows) -> bytes:
+def encode(rows: Rows, *, with_arrow: bool = False) -> bytes:
     """Return the content of a batch. Raises `TypeError` for a value that no document can hold."""
     columns = list(rows.stored_columns())
+    with_arrow &= rows.count >= _ARROW_ROWS_MIN
+    parts = [column.packed if with_arrow else column.compressed for _, _, column in columns]
     described = [
-        [role, name, len(column.compressed), column.size_bytes, column.kind, column.declared]
-        for role, name, column in columns
+        [role, name, len(part), column.size_bytes, column.kind, column.declared]
+        for (role, name, column), part in zip(columns, parts, strict=True)
     ]
     facts = {"version": _VERSION, "count": rows.count, "columns": described}
+    if with_arrow and (arrow := [at for at, (*_, column) in enumerate(columns) if column.is_arrow]):
+        facts |= {"version": _ARROW_VERSION, "arrow": arrow}
     if any(column.mixed for _, _, column in columns):
         facts["mixed"] = [_numbered(column.mixed or []) for _, _, column in columns]
     header = orjson.dumps(facts)
-    parts = (column.compressed for _, _, column in columns)
     return b"".join((len(header).to_bytes(_LENGTH_BYTES), header, *parts))
 
 
@@ -323,13 +338,18 @@ def decode(content: bytes, document: Document) -> Rows:
     batch: Batch = document.value
     offset = _LENGTH_BYTES + int.from_bytes(content[:_LENGTH_BYTES])
     header = orjson.loads(content[_LENGTH_BYTES:offset])
-    if header["version"] != _VERSION:
-        raise DamagedData(f"a batch has version {header['version']}, but only {_VERSION} is known")
+    if header["version"] not in (_VERSION, _ARROW_VERSION):
+        raise DamagedData(f"a batch has version {header['version']}, which is not known")
     fields: dict[str, Column] = {}
     others: dict[str, Column] = {}
     for at, (role, name, length, size_bytes, kind, declared) in enumerate(header["columns"]):
         compressed, offset = content[offset : offset + length], offset + length
-        column = Column.from_compressed(compressed, size_bytes, Kind(kind), declared)
+        if at in header.get("arrow", ()):
+            from molecule.model.encoding.arrow_columns import ArrowColumn
+
+            column: Column = ArrowColumn(compressed, Kind(kind), declared, size_bytes)
+        else:
+            column = Column.from_compressed(compressed, size_bytes, Kind(kind), declared)
         if "mixed" in header:
             distinct, numbers = header["mixed"][at]
             column.mixed = [distinct[number] for number in numbers] or None

@@ -11,7 +11,7 @@ from molecule.model.errors import StepError
 
 
 class Batch:
-    own = None
+    own = columns = None
 
     def __init__(self, rows: list[Any]) -> None:
         self._rows = rows

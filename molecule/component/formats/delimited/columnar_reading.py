@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, Final
 
+from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.row_splitting import Row, csv_reader
 from molecule.component.formats.delimited.table_structure import Table
@@ -20,6 +21,10 @@ from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 
 _LINES_MAX: Final = 512
+_ARROW_FROM_LINE: Final = 8_192
+"""A shorter file does not repay loading the library."""
+_ARROW_LINES_MAX: Final = BATCH_ROWS
+_ARROW_BYTES_MAX: Final = BATCH_BYTES // 2
 _LINES_MIN: Final = 8
 _PAUSE_LINES_MAX: Final = 256
 
@@ -29,7 +34,7 @@ class Block:
     """Consecutive valid rows: their records, and their unconverted fields by column."""
 
     records: RecordBlock
-    fields: Sequence[Sequence[str]]
+    fields: Sequence[Column]
 
 
 class LineBuffer:
@@ -57,10 +62,21 @@ class LineBuffer:
         """Return up to `count` next lines, and fewer than `at_least` only at the end."""
         try:
             while len(self._lines) - self._at < at_least and (group := next(self._groups, None)):
-                self._lines, self._at = self._lines[self._at :] + group, 0
+                del self._lines[: self._at]
+                self._lines += group
+                self._at = 0
         except UnreadableInput as error:
             self._error = error  # The lines before the damage come first.
         return self._lines[self._at : self._at + count]
+
+    def fill(self, count: int, bytes_max: int) -> None:
+        """Read ahead until `peek` has so many lines, or about so many bytes."""
+        size_bytes = measured = 0
+        while size_bytes < bytes_max and measured < count:
+            added = self.peek(count, at_least=measured + 1)[measured:]
+            if not added:
+                return
+            size_bytes, measured = size_bytes + sum(map(len, added)), measured + len(added)
 
     def skip(self, count: int) -> None:
         """Consume lines that `peek` has returned."""
@@ -78,6 +94,8 @@ class BlockReader:
         self._bytes_max = bytes_max
         self._types = FieldTypes(layout)
         self._nulls = frozenset(layout.nulls)
+        marks = table.dialect.delimiter + table.dialect.quote
+        self._suits_arrow = marks.isascii() and len(table.dialect.delimiter) == 1
         self._held = layout.footer_rows or 1
         """The number of valid rows that follow each block, which therefore holds no footer."""
 
@@ -89,12 +107,16 @@ class BlockReader:
             if row[0] != lines.number or row[0] < resume_line:
                 continue  # Either lines have been read ahead, or an irregular line is near.
             while count >= _LINES_MIN:
+                if count > _LINES_MAX:
+                    lines.fill(count + self._held, _ARROW_BYTES_MAX)
                 block = self._block(lines.peek(count + self._held, at_least=self._held + 1))
                 if block is None:
                     count //= 4
                     continue
                 lines.skip(len(block.records.value))
-                count, pause = min(count * 2, _LINES_MAX), _LINES_MIN
+                is_long = self._suits_arrow and lines.number >= _ARROW_FROM_LINE
+                count = min(count * 2, _ARROW_LINES_MAX if is_long else _LINES_MAX)
+                pause = _LINES_MIN
                 yield block
             count, resume_line = _LINES_MIN, lines.number + pause
             pause = min(pause * 2, _PAUSE_LINES_MAX)
@@ -105,19 +127,31 @@ class BlockReader:
         if count <= 0 or (len(content) > self._bytes_max < max(map(len, lines))):
             return None
         try:
-            fields = self._split(content.decode(self._table.dialect.codec), len(lines))
-            if len(fields) != len(self._table.names) or self._has_blank_row(fields, lines):
-                return None
-            for texts in fields:
-                del texts[count:]
+            fields = self._fields(content, lines)
             named = list(zip(self._table.names, fields, strict=True))
-            if any(any(map(str.strip, texts)) for name, texts in named if not name):
+            if any(any(map(str.strip, texts.values)) for name, texts in named if not name):
                 return None
             columns = {name: self._column(name, texts) for name, texts in named if name}
         except (csv.Error, ValueError):
             return None
         line, size_bytes = self._lines.number + 1, len(content) - sum(map(len, lines[count:]))
         return Block(RecordBlock(line, line, Rows(count, columns), size_bytes), fields)
+
+    def _fields(self, content: bytes, lines: list[bytes]) -> list[Column]:
+        """Return the fields of all but the held lines, or no columns if any line is irregular."""
+        dialect, count = self._table.dialect, len(lines) - self._held
+        if count > _LINES_MAX:
+            from molecule.component.formats.delimited import _arrow_reading
+
+            width = len(self._table.names)
+            if columns := _arrow_reading.split(
+                content, dialect, width, count=count, held=self._held
+            ):
+                return columns
+        fields = self._split(content.decode(dialect.codec), len(lines))
+        if not fields or self._has_blank_row(fields, lines):
+            return []
+        return [Column(texts[:count], Kind.TEXT) for texts in fields]
 
     def _split(self, text: str, count: int) -> list[list[str]]:
         """Return the fields by column, or no columns unless each line is one row."""
@@ -152,10 +186,18 @@ class BlockReader:
         blank = b" \t\r\n\x1a" + self._table.dialect.delimiter.encode()
         return len(fields) == 1 or not all(map(bytes.strip, lines, repeat(blank)))
 
-    def _column(self, name: str, texts: list[str]) -> Column:
+    def _column(self, name: str, fields: Column) -> Column:
         """Convert the fields of a column. Raises `ValueError`."""
         kind, nulls = self._layout.kinds.get(name), self._nulls
-        if self._table.dialect.trim:
+        trim = self._table.dialect.trim
+        if kind in (None, "text") and not trim and (kind or not nulls):
+            return fields
+        if kind in (None, "text") and fields.is_arrow:
+            from molecule.component.formats.delimited import _arrow_reading
+
+            return _arrow_reading.cleaned(fields, () if kind else nulls, trim=trim)
+        texts = fields.values
+        if trim:
             texts = list(map(str.strip, texts))
         if kind is not None and kind != "text":
             parsed = {text: self._types.parse(text, kind) for text in set(texts)}

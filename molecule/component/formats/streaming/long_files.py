@@ -76,13 +76,11 @@ def _joined(records: Iterable[ReadResult]) -> Iterator[ReadResult]:
 
 
 class _BlockRun:
-    """Consecutive blocks as JSON. Values are encoded while they are in the processor's cache."""
+    """Consecutive blocks of the same table."""
 
     def __init__(self, first: RecordBlock) -> None:
         self._first = first
-        self._columns = first.value.columns or {}
-        self._parts: dict[str, list[bytes]] = {name: [] for name in self._columns}
-        self._kinds: dict[str, set[Kind]] = {name: set() for name in self._columns}
+        self._parts: dict[str, list[Column]] = {name: [] for name in first.value.names or ()}
         self._count = self._size_bytes = self._row_bytes = 0
 
     def takes(self, block: RecordBlock) -> bool:
@@ -97,18 +95,29 @@ class _BlockRun:
     def add(self, block: RecordBlock) -> None:
         """Append a block."""
         for name, column in (block.value.columns or {}).items():
-            self._parts[name].append(column.json[1:-1])
-            if column.kind is not Kind.TEXT or b'"' in column.json:  # Nulls fit every kind.
-                self._kinds[name].add(column.kind)
+            # Python values are encoded now, while they are in the processor's cache.
+            self._parts[name].append(
+                column
+                if column.is_arrow
+                else Column.from_json(column.json, column.kind, column.declared)
+            )
         self._count += len(block.value)
         self._size_bytes += block.size_bytes
         self._row_bytes += block.value.size_bytes
 
     def block(self) -> RecordBlock:
         """Return all rows as one block."""
-        columns = {}
-        for name, first in self._columns.items():
-            kind, *others = self._kinds[name] or {Kind.TEXT}
-            content = b"[%b]" % b",".join(self._parts[name])
-            columns[name] = Column.from_json(content, Kind.ANY if others else kind, first.declared)
+        columns = {name: _concat(parts) for name, parts in self._parts.items()}
         return replace(self._first, value=Rows(self._count, columns), size_bytes=self._size_bytes)
+
+
+def _concat(parts: list[Column]) -> Column:
+    if len(parts) == 1:
+        return parts[0]
+    if any(part.is_arrow for part in parts):
+        return Column.concat(parts)
+    # A part with only nulls fits every kind.
+    kinds = {part.kind for part in parts if part.kind is not Kind.TEXT or b'"' in part.json}
+    kind, *others = kinds or {Kind.TEXT}
+    content = b"[%b]" % b",".join(part.json[1:-1] for part in parts)
+    return Column.from_json(content, Kind.ANY if others else kind, parts[0].declared)

@@ -1,0 +1,127 @@
+"""Convert and compress Arrow arrays. Import this module lazily: the library needs about 50 MB.
+
+An array holds strings or integers, which may be null, or objects or lists of such values, which are
+never null.
+"""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+__all__ = ["Array", "pa", "pc"]
+
+Array = Any
+_CODEC: Final = pa.Codec("zstd", 1)
+_LENGTH_BYTES: Final = 8
+_BYTE_MAX: Final = 255
+_INTEGER_JSON_BYTES: Final = 8
+_ESCAPED_IN_JSON: Final = bytes(range(32)) + b'"\\'
+
+# The default allocator keeps freed memory that Python objects could use.
+pa.set_memory_pool(pa.system_memory_pool())
+
+
+def integers(values: Sequence[int | None]) -> Array:
+    return pa.array(values, pa.int64())
+
+
+def text(value: str | None) -> Any:
+    """Return a scalar. Naming its type is many times faster than having it inferred."""
+    return pa.scalar(value, pa.string())
+
+
+def lists(items: Array, offsets: Sequence[int]) -> Array:
+    """Return the lists of the items between each two consecutive offsets."""
+    return pa.ListArray.from_arrays(pa.array(offsets, pa.int32()), items)
+
+
+def joined(strings: Array, separator: str) -> bytes:
+    """Join strings, none of which is null, as UTF-8."""
+    return bytes(pc.binary_join(lists(strings, [0, len(strings)]), text(separator))[0].as_buffer())
+
+
+def characters(strings: Array) -> bytes:
+    """Return the UTF-8 of all strings, without separators."""
+    if strings.null_count or not len(strings):
+        return joined(strings.drop_null(), "")
+    _, offsets, content = strings.buffers()
+    ends = pa.Array.from_buffers(
+        pa.int32(), len(strings) + 1, [None, offsets], offset=strings.offset
+    )
+    return bytes(memoryview(content or b"")[ends[0].as_py() : ends[-1].as_py()])
+
+
+def plain_json(array: Array) -> bytes | None:
+    """Return an array as JSON if it has only strings that need no escapes."""
+    if not pa.types.is_string(array.type) or array.null_count or not len(array):
+        return None
+    content = characters(array)
+    is_plain = len(content.translate(None, _ESCAPED_IN_JSON)) == len(content)
+    return b'["%b"]' % joined(array, '","') if is_plain else None
+
+
+def json_bytes(array: Array) -> int:
+    """Estimate the size of the values as JSON."""
+    if pa.types.is_struct(array.type):
+        names = sum(len(field.name) + len('"":') for field in array.type)
+        return len(array) * names + sum(map(json_bytes, array.flatten()))
+    if pa.types.is_list(array.type):
+        return len(array) * len("[]") + json_bytes(array.flatten())
+    if pa.types.is_string(array.type):
+        return len(array) * len('"",') + int(pc.sum(pc.binary_length(array)).as_py() or 0)
+    return len(array) * _INTEGER_JSON_BYTES
+
+
+def pack(array: Array) -> bytes:
+    """Return a compressed Arrow IPC stream, after its uncompressed size."""
+    batch, sink = pa.record_batch([_with_lengths(array)], [""]), pa.BufferOutputStream()
+    with pa.ipc.new_stream(sink, batch.schema) as writer:
+        writer.write_batch(batch)
+    content = sink.getvalue()
+    return b"".join((len(content).to_bytes(_LENGTH_BYTES), _CODEC.compress(content)))
+
+
+def unpack(packed: bytes) -> Array:
+    """Reverse `pack`."""
+    size_bytes = int.from_bytes(packed[:_LENGTH_BYTES])
+    content = _CODEC.decompress(memoryview(packed)[_LENGTH_BYTES:], size_bytes)
+    return _with_offsets(pa.ipc.open_stream(content).read_next_batch()[0][0])
+
+
+def _with_lengths(array: Array) -> Array:
+    """Return one object that holds the array. Lengths compress far better than offsets do."""
+    if pa.types.is_struct(array.type):
+        fields = list(map(_with_lengths, array.flatten()))
+        parts = {"fields": pa.StructArray.from_arrays(fields, array.type.names)}
+    elif pa.types.is_list(array.type):
+        parts = {"lengths": _small(array.value_lengths()), "items": _with_lengths(array.flatten())}
+    elif pa.types.is_string(array.type):
+        content = pa.array([characters(array)], pa.binary())
+        parts = {"lengths": _small(pc.binary_length(array)), "text": content}
+    else:
+        parts = {"integers": lists(array, [0, len(array)])}
+    return pa.StructArray.from_arrays(list(parts.values()), list(parts))
+
+
+def _small(lengths: Array) -> Array:
+    fits = (pc.max(lengths).as_py() or 0) <= _BYTE_MAX
+    return lists(lengths.cast(pa.uint8()) if fits else lengths, [0, len(lengths)])
+
+
+def _with_offsets(parts: Any) -> Array:
+    if "integers" in parts:
+        return parts["integers"].values
+    if "fields" in parts:
+        fields = parts["fields"]
+        arrays = [_with_offsets(fields[at]) for at in range(len(fields))]
+        return pa.StructArray.from_arrays(arrays, fields.type.names)
+    lengths, zero = parts["lengths"].values, pa.array([0], pa.int32())
+    offsets = pc.cumulative_sum(
+        pa.concat_arrays([zero, lengths.cast(pa.int32()).fill_null(zero[0])])
+    )
+    if "items" in parts:
+        return pa.ListArray.from_arrays(offsets, _with_offsets(parts["items"]))
+    buffers = [lengths.buffers()[0], offsets.buffers()[1], parts["text"].as_buffer()]
+    return pa.Array.from_buffers(pa.string(), len(lengths), buffers, lengths.null_count)

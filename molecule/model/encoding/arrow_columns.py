@@ -1,0 +1,100 @@
+"""A column whose values are an Arrow array, so that moving rows needs no object for each value.
+
+Invariant: expressions read the values as they are. Integers are within 2^53, and the fields of
+objects are sorted.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from molecule.model.encoding import arrow_arrays
+from molecule.model.encoding.arrow_arrays import Array, pa
+from molecule.model.encoding.columns import Column, Kind, Selection
+from molecule.model.field_types import nest
+
+
+class ArrowColumn(Column):
+    """Holds an array, its packed form or both, and creates Python values on demand."""
+
+    __slots__ = ("_array", "_estimated_bytes", "_packed")
+    is_arrow = True
+
+    def __init__(
+        self, source: Array | bytes, kind: Kind, declared: str = "", size_bytes: int = 0
+    ) -> None:
+        super().__init__([], kind, declared)
+        self._values, self._estimated_bytes = None, size_bytes
+        self._array, self._packed = (None, source) if isinstance(source, bytes) else (source, b"")
+
+    @property
+    def array(self) -> Array:
+        if self._array is None:
+            self._array = arrow_arrays.unpack(self._packed)
+        return self._array
+
+    @property
+    def packed(self) -> bytes:
+        if not self._packed:
+            self._packed = arrow_arrays.pack(self._array)
+        return self._packed
+
+    @property
+    def values(self) -> list[Any]:
+        if self._values is None:
+            self._values = list(self.array.to_pylist())
+        return self._values
+
+    @property
+    def size_bytes(self) -> int:
+        """The length of `json`, which is an estimate until that has been created."""
+        if not (self._size_bytes or self._estimated_bytes):
+            self._estimated_bytes = arrow_arrays.json_bytes(self.array)
+        return self._size_bytes or self._estimated_bytes
+
+    @property
+    def has_bytes(self) -> bool:
+        return False
+
+    def select(self, select: Callable[[list[Any]], list[Any]]) -> Column:
+        selection = select if isinstance(select, Selection) else Selection(select)
+        if selection.span is not None:
+            return ArrowColumn(self.array[selection.span], self.kind, self.declared)
+        if selection.array is None:
+            selection.array = arrow_arrays.integers(selection.indexes(len(self.array)))
+        return ArrowColumn(self.array.take(selection.array), self.kind, self.declared)
+
+    def in_lists(self, offsets: Sequence[int], declared: str) -> Column:
+        return ArrowColumn(arrow_arrays.lists(self.array, offsets), Kind.ANY, declared)
+
+    def _to_json(self) -> bytes:
+        return arrow_arrays.plain_json(self.array) or super()._to_json()
+
+    def _concat(self, parts: Sequence[Column]) -> Column:
+        arrays = list(map(array_of, parts))
+        if any(array is None or array.type != self.array.type for array in arrays):
+            return super()._concat(parts)
+        return ArrowColumn(pa.concat_arrays(arrays), self.kind, self.declared)
+
+
+def array_of(column: Column) -> Array | None:
+    """Return a column's values as an array, or None if an array cannot hold them exactly."""
+    if isinstance(column, ArrowColumn):
+        return column.array
+    if column.kind is Kind.ANY or column.mixed:
+        return None
+    try:
+        return pa.array(column.values, pa.string() if column.kind is Kind.TEXT else pa.int64())
+    except UnicodeEncodeError:
+        return None
+
+
+def objects_of(fields: Mapping[str, Column]) -> ArrowColumn | None:
+    """Return a column of objects with these flat fields, or None if an array cannot hold them."""
+    names = sorted(fields)
+    if any(fields[name].kind is Kind.ANY or "\0" in name for name in names):
+        return None
+    arrays = [array_of(fields[name]) for name in names]
+    if any(array is None for array in arrays):
+        return None
+    declared = nest({name: fields[name].declared for name in names if fields[name].declared})
+    return ArrowColumn(pa.StructArray.from_arrays(arrays, names), Kind.ANY, declared)
