@@ -9,6 +9,7 @@ Invariant: only `quotient` rounds.
 import re
 from collections.abc import Iterable
 from decimal import Context, Decimal, DecimalException, Inexact, InvalidOperation, Overflow
+from functools import reduce
 from typing import Any, Final
 
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber, exact_integer
@@ -36,15 +37,19 @@ def decimal_of(value: Any) -> Decimal | None:
             return None
 
 
+def is_number(value: Any) -> bool:
+    """Return whether `decimal_of` accepts the value."""
+    if isinstance(value, str):
+        return _DECIMAL_STRING.fullmatch(value) is not None
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
 def exact_sum(numbers: Iterable[Decimal]) -> Decimal:
     """Return the exact sum. Raises `ValueError` if it exceeds the available precision."""
-    result = Decimal(0)
     try:
-        for number in numbers:
-            result = _EXACT.add(result, number)
+        return reduce(_EXACT.add, numbers, Decimal(0))
     except DecimalException:
         raise ValueError("the sum has too many digits to be computed exactly") from None
-    return result
 
 
 def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str:

@@ -271,7 +271,12 @@ class Rows:
         def of(column: Column) -> Column:
             return column.select(select)
 
-        ids = of(self._id_column())
+        if self.ids is None and select.span is not None:
+            ids = Column(
+                list(range(self.first, self.first + self.count)[select.span]), Kind.INTEGER
+            )
+        else:
+            ids = of(self._id_column())
         return replace(
             self,
             count=len(ids.values),

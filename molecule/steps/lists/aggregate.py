@@ -1,39 +1,31 @@
 """The `aggregate` step: group documents and compute one summary document per group."""
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby, islice, repeat
-from operator import itemgetter
-from typing import Any, Final
+from collections.abc import Iterator
+from itertools import pairwise
+from operator import sub
+from typing import Any
 
-import orjson
-
-from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
-from molecule.component.batches.external_sort import ExternalSort, Record
-from molecule.component.batches.list_builder import BATCH_ROWS
-from molecule.component.batches.mapping import evaluate_columns
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import names_for, without_failed
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, data_error
-from molecule.expression.names import Names
-from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
+from molecule.expression.expression import NOTHING
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import Family, parse, unnest, widest
+from molecule.model.type_inheritance import inherited_types
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
-
-_JSON: Final = "application/json"
-_NAME, _POSITION, _ID, _PROPERTIES, _KEY, _OPERANDS = range(6)
-"""The items of a document's record. `_NAME` is the key as JSON. The operands are one for each
-output field, and then the document's value if there is a `to`.
-"""
-_ACCUMULATOR_BYTES: Final = 100
+from molecule.steps.lists.aggregate_inputs import (
+    WHOLE_VALUE,
+    AggregateInputs,
+    Operand,
+    Settings,
+    operand_column,
+)
+from molecule.steps.lists.long_list_grouping import Groups, group_types, with_media_type
 
 
 @step(
@@ -101,7 +93,8 @@ _ACCUMULATOR_BYTES: Final = 100
         },
         per="list",
         errors=(
-            "`data`: a value cannot be added or compared, or a document has no value for `by`."
+            "`data`: a value cannot be added or compared, or a document has no value for `by`. "
+            "`on_error` applies to that document, or to all documents of a group for which `to` fails."
         ),
         example=Example(
             config="""
@@ -123,15 +116,13 @@ _ACCUMULATOR_BYTES: Final = 100
         ),
     ),
 )
-class Aggregate:
+class Aggregate(BatchListStep):
     """Computes aggregates per group.
 
     Groups are ordered by their first document, whose id and properties they keep. Sums, averages
     and comparisons ignore null and missing values. An empty sum is 0; any other aggregate without
     values is omitted.
     """
-
-    takes_long_lists = True
 
     def __init__(self, config: Config) -> None:
         self._by = config.expressions("by")
@@ -149,183 +140,122 @@ class Aggregate:
             raise InvalidConfig("aggregate needs count, to or one of " + ", ".join(FUNCTIONS))
         if duplicates := sorted({name for name in output_names if output_names.count(name) > 1}):
             raise InvalidConfig(f"more than one output field is named {duplicates[0]}")
-        self._outputs = [
-            (name, FUNCTIONS[function], expression.field)
+        self._operands = [
+            Operand(name, function, expression.field)
             for function, expressions in self._functions.items()
             for name, expression in expressions.items.items()
         ]
-        self._keeps_operands = bool(self._to.items or self._functions["list"].items)
-
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit one document per group."""
-        members: dict[str, list[Record]] = defaultdict(list)
-        for index, document in enumerate(documents):
-            record = self._record(document, index, context.names_of(index))
-            members[record[_NAME]].append(record)
-        emitted = []
-        for records in members.values():
-            first, group = records[0], self._new_group(records[0])
-            group.add(records)
-            value = self._summarize(group, context.names_of(first[_POSITION]))
-            emitted.append(Emit(None, Document(first[_ID], value, _JSON, first[_PROPERTIES])))
-        return emitted
+        used = [expressions for expressions in self._functions.values() if expressions.items]
+        self._settings = Settings(self._by, used, self._operands, bool(self._to.items))
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
-        """Keep the first groups in memory, and sort the documents of the others by their key."""
-        groups: dict[str, _Group] = {}
-        overflow = ExternalSort(source.spill)
-        free_bytes = 0 if self._keeps_operands else external_sort.MEMORY_BYTES_MAX
-        position = record_bytes = 0
-        for rows in source.batches():
-            records, record_bytes = self._records(rows, position, source.context(rows).names)
-            position += len(rows)
-            if groups or free_bytes > 0:
-                members: dict[str, list[Record]] = defaultdict(list)
-                for record in records:
-                    members[record[_NAME]].append(record)
-                records = []
-                state_bytes = record_bytes + _ACCUMULATOR_BYTES * len(self._outputs)
-                for name, part in members.items():
-                    if name not in groups and free_bytes > 0:
-                        groups[name] = self._new_group(part[0])
-                        free_bytes -= external_sort.memory_bytes(1, state_bytes)
-                    if name in groups:
-                        groups[name].add(part)
-                    else:
-                        records += part
-            overflow.add(records, record_bytes)
-        summaries = ExternalSort(source.spill)
-        self._summarize_all(groups.values(), source, summaries, record_bytes)
-        groups.clear()
-        self._summarize_all(self._sorted_groups(overflow), source, summaries, overflow.record_bytes)
-        return summaries.documents()
+        """Yield one document per group."""
+        inputs = AggregateInputs(source, self._settings)
+        failed: dict[int, StepError] = {}
+        for groups in inputs.grouping:
+            errors: dict[int, StepError] = {}
+            rows = without_failed(self._summarize(groups, errors), errors)
+            failed |= {groups.leaders[at]: error for at, error in errors.items()}
+            if len(rows):
+                yield with_media_type(rows, "application/json")
+        inputs.reject_groups(failed)
 
-    def _record(self, document: Document, position: int, names: Names) -> Record:
-        key = self._by.values(document, names) if self._by.items else {}
-        for name, expression in self._by.items.items():
-            if name not in key:
-                raise data_error(
-                    f"{expression.field}: {expression.source} returned no value for "
-                    f"document {document.id}",
-                    field=expression.field,
-                )
-        operands = []
-        for expressions in self._functions.values():
-            if expressions.items:
-                values = expressions.values(document, names)
-                operands += [values.get(name, NOTHING) for name in expressions.items]
-        if self._to.items:
-            operands.append(document.value)
-        cells = tuple(key.values())
-        return (_key_name(cells), position, document.id, document.properties, cells, *operands)
-
-    def _records(self, rows: Rows, position: int, names: Names) -> tuple[list[Record], int]:
-        """Return what `_record` does for each row, and the size of a record as JSON."""
-        keys, errors = evaluate_columns(self._by, rows, names)
-        operands: list[Column] = []
-        for expressions in self._functions.values():
-            columns, failed = evaluate_columns(expressions, rows, names)
-            operands += columns
-            errors |= failed
-        if self._to.items:
-            operands.append(Column(rows.values()))
-        untyped = [column.values for column in keys if column.kind is Kind.ANY]
-        if errors or any(NOTHING in values for values in untyped):
-            numbered = enumerate(rows.documents(), position)
-            records = [self._record(document, at, names) for at, document in numbered]
-        else:
-            cells = list(zip(*(key.values for key in keys), strict=True)) or [()] * len(rows)
-            records = list(
-                zip(
-                    map(_key_name, cells)
-                    if untyped
-                    else map(bytes.decode, map(orjson.dumps, cells)),
-                    range(position, position + len(rows)),
-                    rows.document_ids(),
-                    repeat(rows.properties),
-                    cells,
-                    *(column.values for column in operands),
-                )
-            )
-        sample = [record[_KEY:] for record in records[:: len(records) // 64 + 1]]
-        return records, len(lossless_json.dumps(sample, default=str)) // len(sample)
-
-    def _new_group(self, first: Record) -> "_Group":
-        accumulators = [create() for _, create, _ in self._outputs]
-        if self._to.items:
-            accumulators.append(FUNCTIONS["list"]())
-        return _Group(first, accumulators)
-
-    def _sorted_groups(self, overflow: ExternalSort) -> Iterator["_Group"]:
-        record_bytes = external_sort.memory_bytes(1, overflow.record_bytes)
-        count_max = MEMORY_LIMIT.bytes_max // 2 // record_bytes
-        part_size = max(1, min(BATCH_ROWS, external_sort.MEMORY_BYTES_MAX // record_bytes))
-        for _, records in groupby(overflow, itemgetter(_NAME)):
-            part = list(islice(records, part_size))
-            group = self._new_group(part[0])
-            group.add(part)
-            while len(part) == part_size and (part := list(islice(records, part_size))):
-                group.add(part)
-                if self._keeps_operands and group.count > count_max:
-                    raise StepError(
-                        f"aggregate: `list` and `to` need a whole group in memory, and the group "
-                        f"of document {group.first[_ID]} does not fit (worker_memory_bytes_max); "
-                        "use smaller groups, or functions such as `count` and `sum`",
-                        error_class=ErrorClass.LIMIT,
-                        error_code="long_list",
-                    )
-            yield group
-
-    def _summarize_all(
-        self, groups: Iterable["_Group"], source: LongList, output: ExternalSort, record_bytes: int
-    ) -> None:
-        """Add each group's document to `output`, or raise the error of the earliest group."""
-        earliest: tuple[int, StepError] | None = None
-        properties, names = None, source.context(Rows(0)).names
-        for group in groups:
-            first = group.first
-            if self._to.items and first[_PROPERTIES] is not properties:
-                properties = first[_PROPERTIES]
-                names = source.context(Rows(0, properties=properties)).names
-            try:
-                value = self._summarize(group, names)
-            except StepError as error:
-                if earliest is None or first[_POSITION] < earliest[0]:
-                    earliest = first[_POSITION], error
-                continue
-            record = (first[_POSITION], first[_ID], _JSON, first[_PROPERTIES], "", value)
-            output.add((record,), record_bytes * (group.count if self._keeps_operands else 1))
-        if earliest is not None:
-            raise earliest[1]
-
-    def _summarize(self, group: "_Group", names: Names) -> dict[str, Any]:
-        value = dict(zip(self._by.items, group.first[_KEY], strict=True))
+    def _summarize(self, groups: Groups, errors: dict[int, StepError]) -> Rows:
+        """Return a row for each group, and add the error of each that fails to `errors`."""
+        if self._to.items or self._functions["list"].items:
+            fix = "use smaller groups, or functions such as `count` and `sum`"
+            groups = groups.in_memory("aggregate: `list` and `to` need", fix)
+        columns, fields = dict(groups.heads.columns or {}), groups.members.fields()
         if self._count:
-            value[self._count] = group.count
-        for (name, _, where), accumulator in zip(self._outputs, group.accumulators, strict=False):
-            result = accumulator.result(where)
-            if result is not NOTHING:
-                value[name] = result
-        if self._to.items:
-            values = group.accumulators[-1].result("to")
-            value |= self._to.of(values, group.first[_PROPERTIES], names)
-        return value
+            counts = list(map(sub, groups.offsets[1:], groups.offsets))
+            counts[0] += groups.earlier_count
+            columns[self._count] = Column(counts, Kind.INTEGER)
+        has_gaps = False
+        for index, operand in enumerate(self._operands):
+            if groups.earlier:
+                result = _fold_parts(operand, index, groups, errors)
+            else:
+                result = _fold(operand, *operand_column(fields, index), groups.offsets, errors)
+            columns[operand.name] = result
+            has_gaps |= operand.function != "list" and NOTHING in result.values
+        rows = groups.heads.with_columns(columns)
+        if has_gaps:
+            values = [
+                {name: item for name, item in value.items() if item is not NOTHING}
+                for value in rows.values()
+            ]
+            rows = rows.with_typed_values(values, rows.row_types())
+        return self._with_to(rows, groups, fields[WHOLE_VALUE], errors) if self._to.items else rows
+
+    def _with_to(
+        self, rows: Rows, groups: Groups, members: Column, errors: dict[int, StepError]
+    ) -> Rows:
+        documents, types = rows.documents(), group_types(members, groups.offsets)
+        for at, (start, stop) in enumerate(pairwise(groups.offsets)):
+            document, values = documents[at], members.values[start:stop]
+            try:
+                added = self._to.of(
+                    values, document.properties, names_for(document, rows, groups.names)
+                )
+            except StepError as error:
+                errors.setdefault(at, error.with_traceback(None))
+            else:
+                documents[at] = document.with_fields(
+                    added, inherited_types(values, unnest(types[at]), added)
+                )
+        return rows.with_typed_values(
+            [one.value for one in documents], [one.types for one in documents]
+        )
 
 
-class _Group:
-    """The record of a group's first document, and an accumulator for each operand."""
+def _fold(
+    operand: Operand,
+    column: Column,
+    with_gaps: list[Any] | None,
+    offsets: list[int],
+    errors: dict[int, StepError],
+) -> Column:
+    """Apply a function to each group."""
+    if operand.function == "list" and with_gaps is None and column.mixed is None:
+        return column.in_lists(offsets, _result_type(operand, column.declared))
+    values, create, results = with_gaps or column.values, FUNCTIONS[operand.function], []
+    for at, (start, stop) in enumerate(pairwise(offsets)):
+        accumulator = create()
+        accumulator.add(values[start:stop])
+        results.append(_result(operand, accumulator, at, errors))
+    if column.mixed is None:
+        return Column(results, declared=_result_type(operand, column.declared))
+    return Column.of_typed(
+        results, [_result_type(operand, one) for one in group_types(column, offsets)]
+    )
 
-    __slots__ = ("accumulators", "count", "first")
 
-    def __init__(self, first: Record, accumulators: list[Accumulator]) -> None:
-        self.first, self.accumulators, self.count = first, accumulators, 0
+def _fold_parts(
+    operand: Operand, index: int, group: Groups, errors: dict[int, StepError]
+) -> Column:
+    """Apply a function to one group that is too large for memory."""
+    accumulator, types = FUNCTIONS[operand.function](), set()
+    for part in group.parts():
+        column, with_gaps = operand_column(part.fields(), index)
+        accumulator.add(with_gaps or column.values)
+        if column.declared or column.values.count(None) < len(part):
+            types.add(column.declared)
+    return Column(
+        [_result(operand, accumulator, 0, errors)], declared=_result_type(operand, widest(types))
+    )
 
-    def add(self, records: list[Record]) -> None:
-        """Add the records of the group's next documents."""
-        self.count += len(records)
-        for index, accumulator in enumerate(self.accumulators, _OPERANDS):
-            accumulator.add([record[index] for record in records])
+
+def _result(
+    operand: Operand, accumulator: Accumulator, at: int, errors: dict[int, StepError]
+) -> Any:
+    try:
+        return accumulator.result(operand.where)
+    except StepError as error:
+        errors.setdefault(at, error.with_traceback(None))
+        return None
 
 
-def _key_name(cells: tuple[Any, ...]) -> str:
-    return lossless_json.dumps(cells, option=orjson.OPT_SORT_KEYS).decode()
+def _result_type(operand: Operand, declared: str) -> str:
+    if operand.function in ("sum", "average"):
+        return Family.DECIMAL.value if parse(declared).family is Family.DECIMAL else ""
+    return declared if operand.function != "list" or unnest(declared) else ""

@@ -1,16 +1,22 @@
 """The functions of the `aggregate` step, which take a group's values in several parts.
 
+The values are valid for their function; see `aggregate_inputs`.
+
 Invariant: only `result` raises an error, and it does not depend on how the values were divided.
 """
 
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
-from operator import itemgetter
 from typing import Any, Final, Protocol
 
-from molecule.component.exact_numbers import decimal_of, document_value, exact_sum, quotient
-from molecule.expression.expression import NOTHING, data_error, format_value
+from molecule.component.exact_numbers import (
+    document_value,
+    exact_sum,
+    is_number,
+    quotient,
+)
+from molecule.expression.expression import NOTHING, data_error
 from molecule.model.encoding.exact_number import ExactNumber
 
 
@@ -61,11 +67,10 @@ class _Last(_First):
 
 
 class _Sum:
-    __slots__ = ("_count", "_has_text", "_invalid", "_overflow", "_total")
+    __slots__ = ("_count", "_has_text", "_overflow", "_total")
 
     def __init__(self) -> None:
         self._total, self._count, self._has_text = Decimal(0), 0, False
-        self._invalid: Any = NOTHING
         self._overflow = ""
 
     def add(self, values: Sequence[Any]) -> None:
@@ -77,11 +82,7 @@ class _Sum:
             numbers.append(Decimal(sum(present)))
         else:
             self._has_text |= any(issubclass(kind, str) for kind in types - {ExactNumber})
-            for value in present:
-                if (number := decimal_of(value)) is not None:
-                    numbers.append(number)
-                elif self._invalid is NOTHING:
-                    self._invalid = value
+            numbers += map(_decimal, present)
         try:
             self._total = exact_sum([self._total, *numbers])
         except ValueError as error:
@@ -92,9 +93,6 @@ class _Sum:
         return document_value(self._total, as_text=self._has_text)
 
     def _check(self, where: str) -> None:
-        if self._invalid is not NOTHING:
-            message = f"{where}: must return numbers, but returned {format_value(self._invalid)}"
-            raise data_error(message, field=where)
         if self._overflow:
             raise data_error(f"{where}: {self._overflow}", field=where)
 
@@ -112,41 +110,24 @@ class _Average(_Sum):
 class _Extreme:
     """The first smallest or largest value. Values compare all as numbers, or all as strings."""
 
-    __slots__ = ("_best", "_first_other", "_has_unordered", "_numbers", "_texts")
+    __slots__ = ("_best", "_found")
 
     def __init__(self, best: Callable[..., Any]) -> None:
         self._best = best
-        self._numbers: list[tuple[Decimal, Any]] = []
-        self._texts: list[str] = []
-        self._first_other: Any = NOTHING
-        self._has_unordered = False
+        self._found: list[Any] = []
 
     def add(self, values: Sequence[Any]) -> None:
-        for value in _present(values):
-            if (number := decimal_of(value)) is not None:
-                self._numbers.append((number, value))
-                continue
-            if self._first_other is NOTHING:
-                self._first_other = value
-            if isinstance(value, str):
-                self._texts.append(value)
-            else:
-                self._has_unordered = True
-        if self._numbers:
-            self._numbers = [self._best(self._numbers, key=itemgetter(0))]
-        if self._texts:
-            self._texts = [self._best(self._texts)]
+        if candidates := self._found + _present(values):
+            self._found = [
+                self._best(candidates, key=_decimal if is_number(candidates[0]) else None)
+            ]
 
-    def result(self, where: str) -> Any:
-        if self._first_other is NOTHING:
-            return self._numbers[0][1] if self._numbers else NOTHING
-        if self._numbers or self._has_unordered:
-            raise data_error(
-                f"{where}: {format_value(self._first_other)} cannot be compared with the other "
-                "values of its group",
-                field=where,
-            )
-        return self._texts[0]
+    def result(self, _where: str) -> Any:
+        return self._found[0] if self._found else NOTHING
+
+
+def _decimal(number: Any) -> Decimal:
+    return Decimal(str(number))
 
 
 def _present(values: Sequence[Any]) -> list[Any]:

@@ -1,21 +1,34 @@
 """The `combine` step: merge many documents into one."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
+from itertools import pairwise
 from typing import Any, Final
 
 from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import keys_and_errors, without_failed
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
 from molecule.component.formats.writers.file_sink import FileSink
 from molecule.component.formats.writing import BATCH_FORMATS, Table, write, write_batches
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.model.document import Document
-from molecule.model.errors import InvalidConfig
-from molecule.steps.data.content import emit_result, input_value
-from molecule.steps.lists.long_list_grouping import groups_of
+from molecule.model.document import Document, Stored
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.steps.data.content import emit_result
+from molecule.steps.lists.long_list_grouping import (
+    Grouping,
+    Groups,
+    KeyedRows,
+    group_types,
+    with_media_type,
+)
 
 _SIZE_MAX: Final = 100_000
 
@@ -51,6 +64,8 @@ _SIZE_MAX: Final = 100_000
             "layout": Field.layout(),
         },
         per="list",
+        errors="`data`: a document has no key, or the format cannot represent it. `on_error` applies "
+        "to that document.",
         example=Example(
             config="{type: combine, by: order}",
             given=({"order": 1, "n": 1}, {"order": 2, "n": 2}, {"order": 1, "n": 3}),
@@ -61,7 +76,7 @@ _SIZE_MAX: Final = 100_000
         ),
     ),
 )
-class Combine:
+class Combine(BatchListStep):
     """Combines documents. The result keeps the id and properties of the first one."""
 
     def __init__(self, config: Config) -> None:
@@ -76,63 +91,119 @@ class Combine:
         if self._format == "text" and self._charset != "utf-8":
             raise InvalidConfig("charset: `format: text` does not encode; add a data.charset step")
 
-    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Emit one document per key and batch, ordered by the first document of each."""
-        groups: dict[str, list[Document]] = {}
-        for index, document in enumerate(documents):
-            key = self._by.text(document, context.names_of(index)) if self._by else ""
-            groups.setdefault(key, []).append(document)
-        batches = [batch for group in groups.values() for batch in self._batches(group)]
-        positions = {document.id: index for index, document in enumerate(documents)}
-        batches.sort(key=lambda batch: positions[batch[0].id])
-        return [Emit(None, self._merge(batch)) for batch in batches]
-
-    @property
-    def takes_long_lists(self) -> bool:
-        """Whether the output is a file that can be written in pieces, or lists of bounded size."""
-        if self._format is None:
-            return self._size > 0 and self._by is None
-        return self._format in BATCH_FORMATS
-
-    def process_long_list(self, source: LongList) -> Iterator[Document]:
-        """Yield the documents of `process_list`, with large files as stored content."""
-        sink = FileSink(source.keep)
-        for group, batches in groups_of(source, self._by, self._size):
+    def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
+        """Yield one document per key and `size`, ordered by the first document of each."""
+        sink = _new_sink(source)
+        if self._format in BATCH_FORMATS and self._by is None and not self._size and source.count:
+            first = next(source.batches())
+            (head,) = _heads(first).slice(0, 1).with_columns({}).documents()
+            try:
+                whole = self._file(head, Table(source.count, source.batches), sink)
+            except StepError as error:
+                if error.error_class is not ErrorClass.DATA or not _may_reject(source, first):
+                    raise
+                sink = _new_sink(source)  # Start again, without the documents that are to blame.
+            else:
+                yield whole
+                return
+        for groups in Grouping(source, self._keyed(source), self._size):
             if self._format is None:
-                values = [value for rows in batches() for value in rows.values()]
-                yield Document(group.id, values, "application/json", group.properties)
+                yield _lists(groups.in_memory("combine: a list needs", "set `size` or a `format`"))
                 continue
-            table = Table(group.count, batches)
-            write_batches(
-                table, self._format, sink.write, charset=self._charset, layout=self._layout
+            heads = groups.heads.with_columns({}).documents()
+            for head, table in zip(heads, self._tables(groups), strict=True):
+                is_text = self._format == "text"
+                yield (
+                    self._text(head, table, _new_sink(source))
+                    if is_text
+                    else self._file(head, table, sink)
+                )
+
+    def _keyed(self, source: LongList) -> Iterator[KeyedRows]:
+        for batch in source.batches():
+            names = source.context(batch).names
+            keys, errors = (
+                keys_and_errors(self._by, batch, names) if self._by else ([""] * len(batch), {})
             )
-            content = sink.finish(f"the combined {self._format} file")
-            yield Document(group.id, content, MEDIA_TYPES[self._format], group.properties)
+            if self._format and _may_reject(source, batch):
+                errors = dict(self._unwritable(batch, 0)) | errors
+            if errors:
+                reject_rows(source, batch, errors)
+                keys = [key for at, key in enumerate(keys) if at not in errors]
+            if keys:
+                rows = without_failed(batch, errors)
+                yield KeyedRows(keys, _heads(rows), rows, names)
 
-    def _batches(self, group: list[Document]) -> Iterator[list[Document]]:
-        size = self._size or len(group)
-        return (group[start : start + size] for start in range(0, len(group), size))
+    def _unwritable(self, rows: Rows, first: int) -> Iterator[tuple[int, StepError]]:
+        """Yield the index and error of each row that the format cannot represent, by bisection."""
+        try:
+            self._write(Table(len(rows), lambda: [rows]), lambda _: None)
+        except StepError as error:
+            if error.error_class is not ErrorClass.DATA:
+                raise
+            failure = error.with_traceback(None)
+        else:
+            return
+        if middle := len(rows) // 2:
+            yield from self._unwritable(rows.slice(0, middle), first)
+            yield from self._unwritable(rows.slice(middle, len(rows)), first + middle)
+        else:
+            yield first, failure
 
-    def _merge(self, batch: list[Document]) -> Document:
-        first = batch[0]
-        value: Any = [document.value for document in batch]
-        if self._format is None:
-            return Document(first.id, value, "application/json", first.properties)
-        if self._format == "text":
-            return emit_result(first, self._join(batch)).document
-        content = write(value, self._format, charset=self._charset, layout=self._layout)
-        return Document(first.id, content, MEDIA_TYPES[self._format], first.properties)
+    def _tables(self, groups: Groups) -> Iterator[Table]:
+        if self._format not in (*BATCH_FORMATS, "text"):
+            groups = groups.in_memory(f"combine: format {self._format} needs", "set `size`")
+        if groups.earlier:
+            yield Table(groups.earlier_count + len(groups.members), groups.parts)
+            return
+        for start, stop in pairwise(groups.offsets):
+            yield Table(stop - start, partial(iter, [groups.members.slice(start, stop)]))
 
-    def _join(self, batch: list[Document]) -> str | bytes:
-        parts = [_content(input_value(document, ())) for document in batch]
-        if not any(isinstance(part, bytes) for part in parts):
-            return self._separator.join(map(str, parts))
-        return self._separator.encode().join(
-            part if isinstance(part, bytes) else part.encode() for part in parts
-        )
+    def _file(self, head: Document, table: Table, sink: FileSink) -> Document:
+        self._write(table, sink.write)
+        content = sink.finish(f"the combined {self._format} file")
+        return Document(head.id, content, MEDIA_TYPES[str(self._format)], head.properties)
+
+    def _text(self, head: Document, table: Table, sink: FileSink) -> Document:
+        content = self._file(head, table, sink).value
+        has_bytes = any(rows.whole and rows.whole.has_bytes for rows in table.batches())
+        return emit_result(
+            head, content if has_bytes or isinstance(content, Stored) else content.decode()
+        ).document
+
+    def _write(self, table: Table, output: Callable[[bytes], None]) -> None:
+        format_, separator = str(self._format), self._separator.encode()
+        if format_ in BATCH_FORMATS:
+            write_batches(table, format_, output, charset=self._charset, layout=self._layout)
+        elif format_ == "text":
+            for at, values in enumerate(table.values()):
+                output((separator if at else b"") + separator.join(map(_content, values)))
+        else:
+            (values,) = table.values()
+            output(write(values, format_, charset=self._charset, layout=self._layout))
 
 
-def _content(value: Any) -> str | bytes:
-    if isinstance(value, str | bytes):
-        return value
-    return "" if value is None else write([value], "json_lines").decode().rstrip()
+def _new_sink(source: LongList) -> FileSink:
+    return FileSink(None if source.is_in_memory else source.keep)
+
+
+def _may_reject(source: LongList, rows: Rows) -> bool:
+    return source.context(rows).rejected is not None
+
+
+def _heads(rows: Rows) -> Rows:
+    return replace(rows, columns=None, whole=None)
+
+
+def _lists(groups: Groups) -> Rows:
+    members = groups.members.as_column()
+    lists = Column.of_typed(
+        members.in_lists(groups.offsets, "").values, group_types(members, groups.offsets)
+    )
+    return with_media_type(replace(groups.heads, whole=lists), "application/json")
+
+
+def _content(value: Any) -> bytes:
+    if isinstance(value, str | bytes | Stored):
+        return write(value, "text" if isinstance(value, str) else "bytes")
+    return b"" if value is None else write([value], "json_lines").rstrip()

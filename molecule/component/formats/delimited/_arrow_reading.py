@@ -68,7 +68,7 @@ def cleaned(column: Column, nulls: Collection[str], *, trim: bool) -> Column:
 
 
 def sums(column: Column) -> tuple[float, float] | None:
-    """Return the sums with a point as a decimal and as a thousands mark, if all are plain numbers."""
+    """Return the sums with a point as a decimal and as a thousands mark, if all are numbers."""
     numbers = column.array.filter(pc.not_equal(column.array, text("")))
     try:
         total = _sum(numbers)

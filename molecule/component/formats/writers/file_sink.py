@@ -13,9 +13,9 @@ _PART_BYTES: Final = 8 * 1024 * 1024
 
 
 class FileSink:
-    """Receives one file after another. `keep` stores a part in the cluster."""
+    """Receives one file after another. `keep` stores a part in the cluster, if there is one."""
 
-    def __init__(self, keep: Callable[[bytes], DocumentRef]) -> None:
+    def __init__(self, keep: Callable[[bytes], DocumentRef] | None) -> None:
         self._keep = keep
         self._free_bytes = _IN_MEMORY_BYTES_MAX
         self._pending = bytearray()
@@ -40,8 +40,11 @@ class FileSink:
 
     @property
     def _is_stored(self) -> bool:
+        if self._keep is None:
+            return False
         return bool(self._parts) or len(self._pending) > max(self._free_bytes, _SMALL_FILE_BYTES)
 
     def _keep_part(self) -> None:
-        self._parts.append(self._keep(bytes(self._pending[:_PART_BYTES])))
-        del self._pending[:_PART_BYTES]
+        if self._keep is not None:
+            self._parts.append(self._keep(bytes(self._pending[:_PART_BYTES])))
+            del self._pending[:_PART_BYTES]

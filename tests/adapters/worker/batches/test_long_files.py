@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from molecule.component.batches import external_sort
 from molecule.component.formats.writers import file_sink
-from molecule.steps.lists import long_list_grouping
 from tests.fakes.loads import Load, same_with_and_without_batches
 
 ROWS = 1_100
@@ -65,7 +65,7 @@ async def test_combine_treats_a_long_list_like_an_ordinary_one(files, settings, 
 
 @pytest.mark.parametrize("partition_bytes", [1_000, 50_000])
 async def test_groups_are_the_same_in_several_partitions(files, monkeypatch, partition_bytes):
-    monkeypatch.setattr(long_list_grouping, "_PARTITION_BYTES", partition_bytes)
+    monkeypatch.setattr(external_sort, "MEMORY_BYTES_MAX", partition_bytes)
     steps = process(combine("format: csv, by: 'id < 3 ? id : name'"))
     assert len((await same_with_and_without_batches(steps, files)).documents) == 10
 
