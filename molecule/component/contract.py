@@ -284,6 +284,8 @@ class CallContext:
     """
     is_once: bool = field(default=False, kw_only=True)
     """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
+    rejects_records: bool = field(default=False, kw_only=True)
+    """True if `on_error` lets a reader return invalid records as `failed_records` and go on."""
     takes_long_lists: bool = field(default=False, kw_only=True)
     """True if the result may have any number of values, because they are held in batches."""
     list_builder: ListBuilder | None = field(default=None, kw_only=True)

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.formats.delimited.writing import format_csv
+from molecule.component.formats.delimited.writing import format_csv, format_csv_rows
 from molecule.component.formats.edi.writing import format_edi
 from molecule.component.formats.excel.writing import write_excel
 from molecule.component.formats.fixed_width import format_fixed_width
@@ -154,17 +154,21 @@ def _csv(table: Table, layout: CsvLayout) -> Iterator[str]:
     names = _columns(_rows_to_check(table), layout.columns, "csv")
     yield format_csv(names, [], layout)
     without_header = replace(layout, has_header=False)
-    for values in table.values():
-        yield format_csv(names, values, without_header)
+    for rows in table.batches():
+        yield format_csv_rows(names, rows, without_header)
 
 
 def _rows_to_check(table: Table) -> Iterator[Any]:
-    """Yield the rows. A batch with only strings and integers is represented by one empty row."""
+    """Yield the rows. A batch with only scalars is represented by one empty row."""
     for rows in table.batches():
-        if rows.columns and all(column.kind is not Kind.ANY for column in rows.columns.values()):
+        if rows.columns and all(map(_is_flat, rows.columns.values())):
             yield dict.fromkeys(rows.columns)
         else:
             yield from rows.values()
+
+
+def _is_flat(column: Column) -> bool:
+    return column.kind is not Kind.ANY or {dict, list, bytes}.isdisjoint(map(type, column.values))
 
 
 def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list[str]:

@@ -20,7 +20,8 @@ from typing import Any, BinaryIO, Final
 from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
+from molecule.component.failed_records import BAD_RECORD, FailedRecordList
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read_all, record_facts
 from molecule.component.formats.records import (
@@ -142,7 +143,8 @@ class BaseRead:
     ) -> Reply:
         """Parse `chunks`, which are expected to have `size_bytes`, and return all records.
 
-        Raises `StepError` if any record is invalid. An `OSError` from `chunks` propagates.
+        Raises `StepError` for an invalid record, unless the call rejects records one by one. An
+        `OSError` from `chunks` propagates.
         """
         declared = ReadOptions(
             self._format,
@@ -153,19 +155,22 @@ class BaseRead:
             members=self._members,
             spool=spooled if self.builder_of(call) else None,
         )
+        failed = FailedRecordList() if call.rejects_records and self.reads_batches else None
         try:
             if builder := self.builder_of(call):
                 records = read_long(_with_progress(chunks, size_bytes, builder), declared)
-                values, count = _build_list(records, name, builder), builder.count
-                types = builder.types
+                values = _build_list(_valid(records, name, declared, failed), builder)
+                count, types = builder.count, builder.types
             else:
-                valid = [_valid(record, name) for record in read_all(chunks, declared)]
+                valid = list(_valid(read_all(chunks, declared), name, declared, failed))
                 values, count = tuple(record.value for record in valid), len(valid)
                 types = unnest(shared_type([nest(record.types) for record in valid], values))
         except UnreadableInput as error:
             raise data_error(f"{name}: {error}", field="path") from None
         warnings = "".join(f"; warning: {warning}" for warning in declared.report.warnings)
-        return Reply(values, f"{name}: {count} records{warnings}", types=types)
+        invalid = f", {len(failed)} invalid" if failed else ""
+        detail = f"{name}: {count} records{invalid}{warnings}"
+        return Reply(values, detail, types=types, failed_records=failed or ())
 
     async def streamed_reply(
         self,
@@ -192,7 +197,8 @@ class BaseRead:
         reads_outside=True,
         errors=(
             "permanent: file not found, or access denied. data: invalid record, reported "
-            "with its line. limit: content larger than `file_bytes_max` (8 GB with "
+            "with its line; `on_error: dead_letter`, `fail_document` and `drop` apply to that "
+            "record alone. limit: content larger than `file_bytes_max` (8 GB with "
             "`large`). transient.definite: disk error, or the file changed during "
             "the read."
         ),
@@ -306,19 +312,36 @@ async def _read_parts(file: BinaryIO) -> AsyncIterator[bytes]:
         yield content
 
 
-def _valid(record: ReadResult, name: str) -> Record:
-    if isinstance(record, BadRecord):
-        raise data_error(
-            f"{name}:{record.place}: {record.reason}", field="path", **record_facts(record, name)
-        )
-    return record
+def _valid(
+    records: Iterable[ReadResult], name: str, options: ReadOptions, failed: FailedRecordList | None
+) -> Iterator[Record]:
+    """Yield the valid records. Add the others to `failed`, or raise if that is None."""
+    position = 0
+    for record in records:
+        if isinstance(record, BadRecord):
+            message, facts = f"{name}:{record.place}: {record.reason}", record_facts(record, name)
+            if failed is None:
+                raise data_error(message, field="path", **facts)
+            details = {fact: str(value) for fact, value in facts.items() if value}
+            failed.append(
+                FailedRecord(position, _raw(record, options), BAD_RECORD, message, details)
+            )
+        else:
+            yield record
+        position += len(record.value) if isinstance(record, RecordBlock) else 1
 
 
-def _build_list(records: Iterable[ReadResult], name: str, builder: ListBuilder) -> tuple[Any, ...]:
+def _raw(record: BadRecord, options: ReadOptions) -> str | bytes:
+    try:
+        return record.content.decode(options.codec).rstrip("\r\n")
+    except UnicodeDecodeError:
+        return record.content
+
+
+def _build_list(records: Iterable[Record], builder: ListBuilder) -> tuple[Any, ...]:
     for record in records:
         if not isinstance(record, RecordBlock):
-            valid = _valid(record, name)
-            builder.add(valid.value, valid.size_bytes, valid.types)
+            builder.add(record.value, record.size_bytes, record.types)
         elif (rows := record.value).columns:
             builder.add_columns(rows.columns, len(rows), rows.size_bytes)
         else:

@@ -13,7 +13,6 @@ import pyarrow.compute as pc
 __all__ = ["Array", "pa", "pc"]
 
 Array = Any
-_CODEC: Final = pa.Codec("zstd", 1)
 _LENGTH_BYTES: Final = 8
 _BYTE_MAX: Final = 255
 _INTEGER_JSON_BYTES: Final = 8
@@ -80,13 +79,13 @@ def pack(array: Array) -> bytes:
     with pa.ipc.new_stream(sink, batch.schema) as writer:
         writer.write_batch(batch)
     content = sink.getvalue()
-    return b"".join((len(content).to_bytes(_LENGTH_BYTES), _CODEC.compress(content)))
+    return b"".join((len(content).to_bytes(_LENGTH_BYTES), pa.Codec("zstd", 1).compress(content)))
 
 
 def unpack(packed: bytes) -> Array:
     """Reverse `pack`."""
     size_bytes = int.from_bytes(packed[:_LENGTH_BYTES])
-    content = _CODEC.decompress(memoryview(packed)[_LENGTH_BYTES:], size_bytes)
+    content = pa.Codec("zstd").decompress(memoryview(packed)[_LENGTH_BYTES:], size_bytes)
     return _with_offsets(pa.ipc.open_stream(content).read_next_batch()[0][0])
 
 

@@ -138,6 +138,11 @@ class SecretMatcher:
             return True
         return any(anchor in text for anchor in self._find_anchors())
 
+    @property
+    def has_secrets(self) -> bool:
+        """Whether there is anything to search for."""
+        return bool(self._replacements)
+
     def may_be_in(self, content: bytes) -> bool:
         """Like `may_occur_in`, for a value without bytes that is encoded as JSON."""
         anchors = self._find_anchors() if self._replacements else ()

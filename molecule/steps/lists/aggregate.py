@@ -94,7 +94,7 @@ from molecule.steps.lists.long_list_grouping import Groups, group_types, with_me
         per="list",
         errors=(
             "`data`: a value cannot be added or compared, or a document has no value for `by`. "
-            "`on_error` applies to that document, or to all documents of a group for which `to` fails."
+            "`on_error` applies to that document, or to a whole group for which `to` fails."
         ),
         example=Example(
             config="""

@@ -64,8 +64,8 @@ _SIZE_MAX: Final = 100_000
             "layout": Field.layout(),
         },
         per="list",
-        errors="`data`: a document has no key, or the format cannot represent it. `on_error` applies "
-        "to that document.",
+        errors="`data`: a document has no key, or the format cannot represent it. "
+        "`on_error` applies to that document.",
         example=Example(
             config="{type: combine, by: order}",
             given=({"order": 1, "n": 1}, {"order": 2, "n": 2}, {"order": 1, "n": 3}),

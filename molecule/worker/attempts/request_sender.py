@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, Final, Protocol
 
 from molecule.component.contract import CallContext, Reply, RowKeys
+from molecule.definition.process.model import OnError
 from molecule.engine.operations import retries
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import (
@@ -207,6 +208,7 @@ class RequestSender:
                 fetch=self._internal_clients.fetch_chunk,
                 report_sent=meter.report,
                 read_shared_group=self._internal_clients.read_shared_group,
+                rejects_records=item.step.on_error not in (OnError.FAIL, OnError.CONTINUE),
                 is_once=item.step.effect is Effect.ONCE,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,

@@ -41,6 +41,7 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.row_batches import ARROW_RULES
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
@@ -156,6 +157,7 @@ class ExecutionRunner:
             pin_ms=limits.document_pin_ms,
             result_bytes_max=limits.document_bytes_max,
             size=limits.batch_size,
+            with_arrow=order.rules >= ARROW_RULES,
         )
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
         """Events from background work; None only wakes the consumer."""

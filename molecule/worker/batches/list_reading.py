@@ -39,7 +39,8 @@ class ListReading:
         def keep(rows: Rows) -> Batch:
             batch = store.store(rows)
             for redactor in redactors:
-                quoted.update(_quotes(redactor, rows))
+                if redactor.has_secrets:
+                    quoted.update(_quotes(redactor, rows))
             return batch
 
         def on_progress(count: int, share: float) -> None:

@@ -28,7 +28,7 @@ def split(content: bytes, dialect: Dialect, width: int, *, count: int, held: int
     table = csv.read_csv(
         pa.py_buffer(content),
         csv.ReadOptions(column_names=names, use_threads=False, block_size=len(content) + 1),
-        csv.ParseOptions(dialect.delimiter, quote_char=dialect.quote or False),
+        csv.ParseOptions(delimiter=dialect.delimiter, quote_char=dialect.quote or False),
         csv.ConvertOptions(column_types=dict.fromkeys(names, pa.string())),
     )
     arrays = [column.combine_chunks() for column in table.columns]

@@ -14,7 +14,7 @@ from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.row_splitting import Row, csv_reader
 from molecule.component.formats.delimited.table_structure import Table
-from molecule.component.formats.delimited.typed_values import FieldTypes
+from molecule.component.formats.delimited.typed_values import FieldTypes, declared_type
 from molecule.component.formats.records import RecordBlock, UnreadableInput
 from molecule.component.formats.text_input import NumberedLine
 from molecule.model.encoding.columns import Column, Kind
@@ -201,7 +201,10 @@ class BlockReader:
             texts = list(map(str.strip, texts))
         if kind is not None and kind != "text":
             parsed = {text: self._types.parse(text, kind) for text in set(texts)}
-            return Column(list(map(parsed.__getitem__, texts)))
+            types = {text: declared_type(kind, value) for text, value in parsed.items()}
+            return Column.of_typed(
+                list(map(parsed.__getitem__, texts)), list(map(types.__getitem__, texts))
+            )
         values: list[Any] = texts
         if kind is None and self._has_null(texts):
             values = [None if text.strip() in nulls else text for text in texts]

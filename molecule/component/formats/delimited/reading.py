@@ -16,7 +16,7 @@ from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.record_numbering import RowNumbers, legacy_records
 from molecule.component.formats.delimited.row_splitting import Row, RowReader, is_blank, split_line
 from molecule.component.formats.delimited.table_structure import Table, read_table
-from molecule.component.formats.delimited.typed_values import FieldTypes
+from molecule.component.formats.delimited.typed_values import FieldTypes, declared_type
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
     BadRecord,
@@ -213,7 +213,12 @@ class _RecordBuilder:
                     reason, column = f"column {name!r}: {error}", at + 1
                     break
             else:
-                return Record(number, line, value, len(content), part=part)
+                types = {
+                    name: declared
+                    for name, kind in self._layout.kinds.items()
+                    if (declared := declared_type(kind, value.get(name)))
+                }
+                return Record(number, line, value, len(content), part=part, types=types)
         return BadRecord(number, line, reason, content[:EXCERPT_BYTES], column, part=part)
 
     def _structure_problem(self, row: Row) -> str:

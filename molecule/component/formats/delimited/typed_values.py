@@ -22,6 +22,7 @@ _ISO_8601: Final[Mapping[str, re.Pattern[str]]] = {
         re.ASCII,
     ),
 }
+_HAS_ZONE: Final = re.compile(r"T.*[-+]")
 _PLAIN_NUMBER: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?")
 _NUMBER_LENGTH_MAX: Final = 100
 _PREVIEW_LENGTH: Final = 40
@@ -113,6 +114,13 @@ class FieldTypes:
         except ValueError:
             fit = f" that layout.{kind}_format can represent" if pattern else ""
             raise ValueError(f"expected an ISO 8601 {kind}{fit}, got {_preview(text)}") from None
+
+
+def declared_type(kind: str, value: Any) -> str:
+    """Return the SQL type of a parsed field, where its JSON value does not show it."""
+    if kind == "date_time" and value is not None:
+        return "timestamptz" if _HAS_ZONE.search(value) else "timestamp"
+    return kind if kind == "date" else ""
 
 
 def _parse_iso(text: str, kind: str) -> datetime:

@@ -3,11 +3,14 @@
 import csv
 import re
 from collections.abc import Mapping, Sequence
+from itertools import repeat
 from typing import Any, Final
 
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.typed_values import FieldTypes
 from molecule.expression.expression import data_error
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.row_batches import Rows
 
 _CRLF: Final = "\r\n"
 _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
@@ -15,6 +18,7 @@ _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
     "strict": re.compile(r"(?![-+][0-9]+(?:[.,][0-9]+)*\Z)(?:[\t\r\n]| *[-+=@])"),
 }
 """The start of a field that needs escaping, for each value of `layout.escape_formulas`."""
+_MAY_START_FORMULA: Final = re.compile(r"\0[-+=@ \t\r\n]")
 
 
 class _RowBuffer:
@@ -64,6 +68,43 @@ def format_csv(names: Sequence[str], rows: list[Any], layout: CsvLayout) -> str:
         )
         raise data_error(message, field="format") from None
     return "".join(out.parts)
+
+
+def format_csv_rows(names: Sequence[str], rows: Rows, layout: CsvLayout) -> str:
+    """Return what `format_csv` does for a layout without a header, by column if possible."""
+    if rows.columns is None or layout.kinds or not layout.quote:
+        return format_csv(names, rows.values(), layout)
+    absent, types = Column([None] * len(rows)), FieldTypes(layout)
+    fields = [_texts(rows.columns.get(name, absent), types) for name in names]
+    may_be_blank = not any(all(map(str.strip, texts, repeat(" \t\x1a"))) for texts in fields)
+    if may_be_blank:
+        return format_csv(names, rows.values(), layout)
+    lines = zip(*(_escaped(texts, layout) for texts in fields), strict=True)
+    return layout.line_end.join(map((layout.delimiter or ",").join, lines)) + layout.line_end
+
+
+def _texts(column: Column, types: FieldTypes) -> list[str]:
+    if column.kind is Kind.ANY:
+        return [types.format(value, None) for value in column.values]
+    if column.kind is Kind.TEXT and all(column.values):
+        return column.values
+    null = types.format(None, None)
+    return [null if value is None else str(value) for value in column.values]
+
+
+def _escaped(texts: list[str], layout: CsvLayout) -> list[str]:
+    joined, quote = "\0" + "\0".join(texts), layout.quote
+    if (formula := _FORMULAS.get(layout.escape_formulas)) and _MAY_START_FORMULA.search(joined):
+        texts = [f"'{text}" if formula.match(text) else text for text in texts]
+        joined = "".join(texts)
+    marks = f"{layout.delimiter or ','}{quote}{_CRLF}"
+    if not any(mark in joined for mark in marks):
+        return texts
+    has_mark = re.compile(f"[{re.escape(marks)}]").search
+    return [
+        f"{quote}{text.replace(quote, quote * 2)}{quote}" if has_mark(text) else text
+        for text in texts
+    ]
 
 
 def _field(value: Any, name: str, types: FieldTypes, layout: CsvLayout) -> str:

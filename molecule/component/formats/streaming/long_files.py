@@ -98,7 +98,7 @@ class _BlockRun:
             # Python values are encoded now, while they are in the processor's cache.
             self._parts[name].append(
                 column
-                if column.is_arrow
+                if column.is_arrow or column.mixed
                 else Column.from_json(column.json, column.kind, column.declared)
             )
         self._count += len(block.value)
@@ -114,7 +114,7 @@ class _BlockRun:
 def _concat(parts: list[Column]) -> Column:
     if len(parts) == 1:
         return parts[0]
-    if any(part.is_arrow for part in parts):
+    if any(part.is_arrow or part.mixed or part.declared != parts[0].declared for part in parts):
         return Column.concat(parts)
     # A part with only nulls fits every kind.
     kinds = {part.kind for part in parts if part.kind is not Kind.TEXT or b'"' in part.json}
