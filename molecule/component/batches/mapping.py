@@ -25,8 +25,8 @@ def evaluate_column(
     copied = (rows.columns or {}).get(expression.copied_field or "")
     if copied is not None and (copied.kind is not Kind.ANY or copied.is_arrow):
         return copied, {}
-    if expression.compiled is not None and (whole := expression.compiled.whole_rows(rows)):
-        return whole, {}
+    if expression.compiled is not None and (result := expression.compiled.run_in_arrow(rows)):
+        return result, {}
     evaluated = expression.over(rows, rows.properties, names)
     return typed_results(expression, rows, evaluated.values, names), evaluated.errors
 

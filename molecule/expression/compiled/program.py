@@ -127,15 +127,21 @@ class CompiledProgram:
         """True if the expression certainly does not read the document."""
         return self._analysis is not None and self._analysis.is_constant
 
-    def whole_rows(self, rows: Columns) -> Column | None:
-        """Return the results as an Arrow column, if the expression is `$` and that is possible."""
-        if self._analysis is None or self._analysis.tree != Path(DOCUMENT) or not rows.columns:
+    def run_in_arrow(self, rows: Columns) -> Column | None:
+        """Return the results as an Arrow column, if all can be computed without Python values."""
+        if self._analysis is None or not rows.columns:
             return None
-        if len(rows) < _ARROW_ROWS_MIN and not any(one.is_arrow for one in rows.columns.values()):
+        tree, length_max = self._analysis.tree, self._analysis.reader.length_max
+        has_arrow = any(one.is_arrow for one in rows.columns.values())
+        if not has_arrow and (len(rows) < _ARROW_ROWS_MIN or tree != Path(DOCUMENT)):
             return None
-        from molecule.expression.compiled import _nested_arrays
+        from molecule.expression.compiled import _nested_arrays, _string_arrays
 
-        return _nested_arrays.whole_rows(rows.columns, self._analysis.reader.length_max)
+        if tree == Path(DOCUMENT):
+            return _nested_arrays.whole_rows(rows.columns, length_max)
+        return _string_arrays.evaluate(
+            tree, rows.columns, length_max, self._compiler.decimals.digits_max
+        )
 
     def run_if_hot(self, document: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Call `run`, unless the expression has run only a few times or is usually declined."""

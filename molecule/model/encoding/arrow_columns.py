@@ -5,7 +5,10 @@ objects are sorted.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
+
+import orjson
 
 from molecule.model.encoding import arrow_arrays
 from molecule.model.encoding.arrow_arrays import Array, pa
@@ -70,8 +73,8 @@ class ArrowColumn(Column):
         return arrow_arrays.plain_json(self.array) or super()._to_json()
 
     def _concat(self, parts: Sequence[Column]) -> Column:
-        arrays = list(map(array_of, parts))
-        if any(array is None or array.type != self.array.type for array in arrays):
+        arrays = [_with_type(part, self.array.type) for part in parts]
+        if any(array is None for array in arrays):
             return super()._concat(parts)
         return ArrowColumn(pa.concat_arrays(arrays), self.kind, self.declared)
 
@@ -86,6 +89,25 @@ def array_of(column: Column) -> Array | None:
         return pa.array(column.values, pa.string() if column.kind is Kind.TEXT else pa.int64())
     except UnicodeEncodeError:
         return None
+
+
+def _with_type(column: Column, wanted: Any) -> Array | None:
+    """Return a column's values as an array of this type, or None if that would change any."""
+    array = array_of(column)
+    if array is None and pa.types.is_nested(wanted):
+        with suppress(TypeError, ValueError, OverflowError):
+            array = pa.array(column.values, wanted)
+            # Arrow converts leniently, for example by adding or reordering fields.
+            written = orjson.dumps(array.to_pylist(), option=orjson.OPT_STRICT_INTEGER)
+            return array if written == column.json and not _has_nested_null(array) else None
+        return None
+    return array if array is not None and array.type == wanted else None
+
+
+def _has_nested_null(array: Array) -> bool:
+    is_list = pa.types.is_list(array.type)
+    has_null = pa.types.is_nested(array.type) and array.null_count > 0
+    return bool(has_null or (is_list and _has_nested_null(array.flatten())))
 
 
 def objects_of(fields: Mapping[str, Column]) -> ArrowColumn | None:

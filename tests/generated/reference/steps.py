@@ -162,8 +162,6 @@ def _distinct(step, rows, context):
 
 
 def _aggregate(step, rows, context):
-    if any(row["k"] is ABSENT for row in rows):
-        raise BadRow
     summaries = []
     for group in _groups(rows, lambda row: row["k"]):
         value = {"k": group[0]["k"], "n": len(group), "id": min(row["id"] for row in group)}
@@ -229,7 +227,16 @@ def _check_match(step, row, rows, context):
     _join(step, [row, *others], context)
 
 
+def _check_operands(step, row, rows, context):
+    if row["k"] is ABSENT:
+        raise BadRow
+    if "sum" in step and row["price"] not in (None, ABSENT):
+        decimal(row["price"])
+
+
 ROW_CHECKS = {
+    "aggregate": _check_operands,
+    "combine": lambda step, row, _, context: _combine(step, [row], context),
     "sort": _check_sort_key,
     "distinct": lambda step, row, _, context: _distinct(step, [row], context),
     "join": _check_match,
