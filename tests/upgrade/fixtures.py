@@ -16,10 +16,13 @@ DATA_DIRECTORY: Final = "data-directory.txt"
 """Compressed tar archive: a node's `data/`, and `expected.json` with the release's responses."""
 HUB_AND_SITE: Final = "hub-and-site.txt"
 """Compressed tar archive: the data of a hub and a site, the hub's backups and `expected.json`."""
+LOADS: Final = "loads.txt"
+"""Compressed tar archive: a node killed amid loads, their databases and `expected.json`."""
 
 _LACKING: Final = {
-    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE},
-    "0.2.0": {HUB_AND_SITE},
+    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE, LOADS},
+    "0.2.0": {HUB_AND_SITE, LOADS},
+    "0.3.0": {LOADS},
 }
 """The kinds of fixture that are newer than a release."""
 

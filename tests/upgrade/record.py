@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.upgrade import data_directory, fixtures, hub_and_site, releases, surface
+from tests.upgrade import data_directory, fixtures, hub_and_site, loads, releases, surface
 from tests.upgrade.single_node import running_node
 
 _RESTART_AFTER_MS = 600_000
@@ -27,6 +27,7 @@ def record(version: str) -> None:
         fixtures.SURFACE: _record_surface,
         fixtures.DATA_DIRECTORY: _record_data_directory,
         fixtures.HUB_AND_SITE: _record_hub_and_site,
+        fixtures.LOADS: _record_loads,
         fixtures.RECORDING: _record_state,
     }
     for name, recorder in recorders.items():
@@ -89,6 +90,22 @@ def _record_hub_and_site(version: str, source: Path, scratch: Path) -> None:
         (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
         tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
     _write_archive(version, fixtures.HUB_AND_SITE, archive.getvalue(), scratch)
+
+
+def _record_loads(version: str, source: Path, scratch: Path) -> None:
+    first, second = scratch / "first", scratch / "second"
+    expected = loads.populate(source, first)
+    expected["restart_at_ms"] = time.time_ns() // 1_000_000 + _RESTART_AFTER_MS
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        second.mkdir()
+        for name in loads.STORED:
+            tar.add(first / name, name, filter=_without_owner)
+            (first / name).rename(second / name)
+        expected["continued"] = loads.continue_work(source, second, expected)
+        (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
+        tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
+    _write_archive(version, fixtures.LOADS, archive.getvalue(), scratch)
 
 
 def _write_archive(version: str, name: str, content: bytes, scratch: Path) -> None:

@@ -108,11 +108,13 @@ def running_node(
     settings: Mapping[str, object] = {},
     variables: Mapping[str, str] = {},
     prepare: str = "",
+    kill: bool = False,
 ) -> Iterator[Api]:
     """Run a node on `folder/data` with new certificates, token and ports; stop it gracefully.
 
     `now_ms` sets the node's wall clock at startup. `settings` and `variables` are added to its
     configuration and environment. `prepare` is a `molecule` command to run before it starts.
+    With `kill`, the node crashes at the end instead.
     """
     folder.mkdir(parents=True, exist_ok=True)
     environ = {
@@ -172,6 +174,8 @@ def running_node(
             wait_for(is_ready, f"the node to be ready; see {log}")
             yield Api(client)
         finally:
+            if kill and process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
             _stop(process)
 
 
