@@ -71,6 +71,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "sizing example": sizing.example,
     "performance-restate": partial(performance, "performance-restate"),
     "performance-dlt": partial(performance, "performance-dlt"),
+    "performance-loads": partial(performance, "performance-loads"),
     "performance-bulk-scale": partial(performance, "performance-bulk-scale"),
     "performance-backlog": partial(performance, "performance-backlog"),
     "performance-limits": partial(performance, "performance-limits"),

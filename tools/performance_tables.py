@@ -27,6 +27,8 @@ def performance(name: str = "performance") -> str:
     if not path.exists():
         return "No result has been recorded."
     result = json.loads(path.read_text(encoding="utf-8"))
+    if "loads" in result:
+        return loads_section(result)
     if "bulk" in result:
         return bulk_section(result)
     return comparison_table(result) if "peer" in result else table(result)
@@ -43,6 +45,21 @@ def bulk_section(result: Mapping[str, Any]) -> str:
     method = "One pair" if runs == 1 else f"Medians of {runs} pairs"
     tables = bulk_tables.comparison(jobs, result["peer"]["version"])
     return f"{_caption(result)} {method}, with {sizes} rows.\n\n{tables}"
+
+
+def loads_section(result: Mapping[str, Any]) -> str:
+    """Return Markdown with a row for each ordinary load and size."""
+    figures = {(figure["workload"], figure["name"]): figure for figure in result["loads"]}
+    rows = ["| Job | Size | CPU time (runs) | Goal | Peak worker memory |", "|---|---|---|---|---|"]
+    for (job, name), cpu in figures.items():
+        if (size := name.removesuffix(", CPU")) != name:
+            memory = figures[job, f"{size}, worker memory"]
+            goal = cpu["goal"] and f"{cpu['goal']}: {_VERDICTS[cpu['met']]}"
+            rows.append(
+                f"| `{job}` | {size} | {cpu['median']:,} {cpu['unit']} ({len(cpu['runs'])}) "
+                f"| {goal} | {memory['maximum']:,} MB ({_VERDICTS[memory['met']]}) |"
+            )
+    return "\n".join([_caption(result), "", *rows])
 
 
 def table(result: Mapping[str, Any]) -> str:

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 from unittest import mock
 
+from molecule.cli.local.cluster_folder import Layout
 from tests.bench import (
     access_control,
     backlog,
@@ -48,6 +49,8 @@ from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
 from tests.bench.growth import workload as growth
 from tests.bench.hybrid import workload as hybrid
+from tests.bench.loads import comparison as loads
+from tests.bench.loads import jobs as load_jobs
 from tests.bench.migration import workloads as migration
 from tests.bench.peer import comparison, executions, installer, restate_install
 from tools import performance_tables
@@ -207,6 +210,14 @@ def _parse_arguments() -> argparse.Namespace:
         help="install this system and compare Molecule with it in alternating pairs "
         "(restate needs npm, dlt needs PostgreSQL)",
     )
+    selection.add_argument(
+        "--loads",
+        nargs="*",
+        metavar="JOB",
+        choices=load_jobs.NAMES,
+        help="compare ordinary loads with the plain one (needs PostgreSQL; default: all of "
+        "%(choices)s)",
+    )
     parser.add_argument(
         "--runs", type=int, help="runs of each workload (default: 3), or pairs (default: 5)"
     )
@@ -225,10 +236,11 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument("--plot", type=Path, metavar="FILE", help="draw `scaling` in FILE as SVG")
     _add_bulk_options(parser)
     arguments = parser.parse_args()
-    if arguments.peer != "dlt" and (
-        arguments.job or arguments.rows or arguments.nodes or arguments.without_peer
-    ):
-        parser.error("--job, --rows, --nodes and --without-peer need --peer dlt")
+    if arguments.peer != "dlt" and (arguments.job or arguments.without_peer):
+        parser.error("--job and --without-peer need --peer dlt")
+    is_bulk = arguments.peer == "dlt" or arguments.loads is not None
+    if not is_bulk and (arguments.rows or arguments.nodes or arguments.timing_profile):
+        parser.error("--rows, --nodes and --timing-profile need --peer dlt or --loads")
     if arguments.rows and min(arguments.rows) < bulk.WARM_UP_ROWS:
         parser.error(f"--rows must be at least {bulk.WARM_UP_ROWS}")
     for job in bulk_jobs.JOBS:
@@ -242,7 +254,7 @@ def _parse_arguments() -> argparse.Namespace:
 
 
 def _add_bulk_options(parser: argparse.ArgumentParser) -> None:
-    options = parser.add_argument_group("bulk jobs (--peer dlt)")
+    options = parser.add_argument_group("bulk jobs (--peer dlt or --loads)")
     options.add_argument(
         "--job",
         action="append",
@@ -255,13 +267,19 @@ def _add_bulk_options(parser: argparse.ArgumentParser) -> None:
         action="append",
         type=int,
         metavar="N",
-        help="number of rows (repeatable; default: 200,000, or 20,000 with --quick)",
+        help="number of rows (repeatable; default: 200,000, 50,000 with --loads, or 20,000 with "
+        "--quick)",
     )
     options.add_argument(
         "--nodes",
         type=int,
         choices=(1, 3),
         help="cluster size (default: 1, and also 3 for the jobs that have a goal for it)",
+    )
+    options.add_argument(
+        "--timing-profile",
+        choices=("normal", "relaxed"),
+        help="use `relaxed` on a busy machine (default: normal)",
     )
     options.add_argument(
         "--without-peer",
@@ -305,6 +323,7 @@ def _compare_with_dlt(arguments: argparse.Namespace, scale: Scale) -> None:
         nodes=[arguments.nodes] if arguments.nodes else [1, 3],
         pairs=arguments.runs or (1 if arguments.without_peer else 5),
         has_peers=not arguments.without_peer,
+        timing_profile=arguments.timing_profile or "normal",
     )
     result = _conditions(scale)
     if plan.has_peers:
@@ -320,6 +339,25 @@ def _compare_with_dlt(arguments: argparse.Namespace, scale: Scale) -> None:
 
     asyncio.run(measure_and_save())
     sys.stdout.write(f"\n{performance_tables.bulk_section(result)}\n")
+
+
+def _compare_loads(arguments: argparse.Namespace, scale: Scale) -> None:
+    result, figures = _conditions(scale), Figures(_log)
+    measurements = loads.measure(
+        figures,
+        arguments.loads or load_jobs.NAMES,
+        arguments.rows or [20_000 if scale.is_quick else 50_000],
+        runs=arguments.runs or 3,
+        layout=Layout(
+            nodes=arguments.nodes or 1, timing_profile=arguments.timing_profile or "normal"
+        ),
+    )
+    try:
+        asyncio.run(measurements)
+    finally:  # An invalid run does not cost the earlier ones.
+        result["loads"] = figures.documents()
+        _save(result, arguments.json)
+    sys.stdout.write(f"\n{performance_tables.loads_section(result)}\n")
 
 
 def _conditions(scale: Scale) -> dict[str, Any]:
@@ -348,7 +386,7 @@ def main() -> int:
     )
     commands = {None: _run_workloads, "restate": _compare_with_restate, "dlt": _compare_with_dlt}
     try:
-        commands[arguments.peer](arguments, scale)
+        (commands[arguments.peer] if arguments.loads is None else _compare_loads)(arguments, scale)
     except (Disturbed, installer.InstallFailed) as error:
         sys.stderr.write(f"benchmark failed: {error}\n")
         return 1

@@ -33,6 +33,7 @@ class Plan:
     nodes: Sequence[int]
     pairs: int
     has_peers: bool
+    timing_profile: str = "normal"
 
     def systems(self, job: Job) -> list[str]:
         """Return the names of the job's systems, starting with the one that the goals apply to."""
@@ -82,7 +83,8 @@ class Comparison:
         systems: list[System] = [Dlt(testbed), Alone(testbed)]
         needed = {name for job in self._plan.jobs for name in self._plan.systems(job)}
         for nodes in self._plan.nodes:
-            site = BenchCluster(testbed.folder / f"nodes-{nodes}", Layout(nodes=nodes))
+            layout = Layout(nodes=nodes, timing_profile=self._plan.timing_profile)
+            site = BenchCluster(testbed.folder / f"nodes-{nodes}", layout)
             if cluster_name(nodes) in needed:
                 molecule = Molecule(await stack.enter_async_context(site), testbed)
                 await molecule.deploy()
@@ -115,7 +117,7 @@ class Comparison:
             if name in job.peers:
                 # The goals against peers are set for one node.
                 limit = job.peers[name] if first == cluster_name(1) else None
-                ratios[name] = _ratio(times[first], times[name], limit)
+                ratios[name] = _ratio(times[first], _without_imports(times[name]), limit)
             else:
                 ratios[name] = _ratio(times[name], times[first], job.three_nodes)
         notes = [note for figure in times.values() for note in figure.notes]
@@ -134,15 +136,20 @@ class Comparison:
 async def run_verified(system: System, job: Job, testbed: Testbed) -> Timing:
     """Reset the target, run the job and verify its output."""
     await testbed.reset(job, system.schema(job))
-    before = testbed.database_cpu_s()
+    before = testbeds.database_cpu_s(testbed.database)
     timing = await system.run(job)
-    timing.cpu_s["database"] = max(0.0, testbed.database_cpu_s() - before)
+    timing.cpu_s["database"] = max(0.0, testbeds.database_cpu_s(testbed.database) - before)
     await testbed.verify(job, system.schema(job), system.name)
     return timing
 
 
 def _time(job: Job, rows: int, system: str) -> Goal:
     return Goal(job.name, f"{rows:,} rows, {system}", "s")
+
+
+def _without_imports(figure: Figure) -> Figure:
+    pairs = zip(figure.runs, figure.notes, strict=True)
+    return Figure(figure.goal, [note.get("without_imports_s", run) for run, note in pairs])
 
 
 def _ratio(dividend: Figure, divisor: Figure, limit: float | None) -> dict[str, Any]:

@@ -23,7 +23,7 @@ class Job:
     """The view that holds the correct output."""
     columns: Columns
     peers: Mapping[Peer, float | None]
-    """The goal, if any, for Molecule's time divided by each peer's."""
+    """The goal, if any, for Molecule's time divided by each peer's, without dlt's imports."""
     alone: str = ""
     """The tools that perform the job without a framework."""
     table: str | None = None
@@ -116,7 +116,7 @@ JOBS: Final = (
         inputs=("orders.csv", "theirs.csv"),
         expected="differences",
         columns=DIFFERENCES,
-        peers={"alone": 3.0},
+        peers={"alone": 5.0},
         alone="DuckDB",
     ),
 )

@@ -76,13 +76,6 @@ class Testbed:
         what = f"the output of {job.name} ({system})"
         checksums.require_equal(actual, self._expected[job.expected], what)
 
-    def database_cpu_s(self) -> float:
-        """Return PostgreSQL's CPU time, including that of the connections that have ended."""
-        assert self.database.process is not None
-        server = psutil.Process(self.database.process.pid)
-        running = dict.fromkeys((each.pid for each in server.children()), "database")
-        return sum(server.cpu_times()[:4]) + machine.cpu_seconds(running)["database"]
-
     async def _fill(
         self, database: str, schema: str, table: str, columns: orders.Columns, rows: Path | None
     ) -> None:
@@ -97,6 +90,14 @@ class Testbed:
                     table, schema_name=schema, source=rows, format="csv", header=True
                 )
                 await client.execute(f"VACUUM ANALYZE {name}")
+
+
+def database_cpu_s(database: postgresql_server.Server) -> float:
+    """Return PostgreSQL's CPU time, including that of the connections that have ended."""
+    assert database.process is not None
+    server = psutil.Process(database.process.pid)
+    running = dict.fromkeys((each.pid for each in server.children()), "database")
+    return sum(server.cpu_times()[:4]) + machine.cpu_seconds(running)["database"]
 
 
 @asynccontextmanager

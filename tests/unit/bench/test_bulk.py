@@ -73,7 +73,7 @@ def test_the_tables_show_ratios_within_pairs_and_the_largest_memory() -> None:
         compared.record(job, 1_000, "dlt", Timing(dlt, {}, {"without_imports_s": dlt - 1}))
         compared.record(job, 1_000, "alone", Timing(1, {"database": 0.5}))
     tables = bulk_tables.comparison(compared.results(), "1.31.0")
-    assert "| 8 s (7.0 s) | 1 s (psql) | 0.5 (0.25 to 0.6) of dlt | at most 0.7: met |" in tables
+    assert "| 8 s (7.0 s) | 1 s (psql) | 0.67 (0.29 to 1.0) of dlt | at most 0.7: met |" in tables
     assert "| 3 s | 1.5 (1.0 to 2.0) | at most 1.3: missed |" in tables
     assert "700 MB (never over 600: missed)" in tables
     assert "| 1,000 | 1 node | 2 s | 500 |" in bulk_tables.scale(compared.results())

@@ -1,0 +1,1 @@
+"""Ordinary variations of a CSV load, each measured against the plain load."""

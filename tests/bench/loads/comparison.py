@@ -1,0 +1,183 @@
+"""`./dev bench --loads`: divide the CPU time of each job by that of the plain loads around it.
+
+Invariant: a run counts only if every target is correct and the execution needed one attempt.
+"""
+
+import asyncio
+import json
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.cluster_folder import Layout
+from molecule.model.runtime.execution_states import PARKED, TERMINAL
+from tests.bench import machine, servers
+from tests.bench.bench_cluster import BenchCluster, Disturbed
+from tests.bench.bulk.testbed import database_cpu_s
+from tests.bench.figures import Figures, Goal
+from tests.bench.loads import jobs, order_lines, reference
+from tests.bench.loads.targets import Checksums, Targets, running
+from tests.components import postgresql_server
+
+_WARM_UP_ROWS: Final = 20_000
+_JOBS_BETWEEN_PLAIN_LOADS: Final = 4
+_WITHIN_S: Final = 3_600
+_MEMORY_MB_MAX: Final = 600
+
+
+class _Usage(NamedTuple):
+    cpu_s: float
+    seconds: float
+    worker_mb: float
+
+
+async def measure(
+    figures: Figures, names: Sequence[str], sizes: Sequence[int], *, runs: int, layout: Layout
+) -> None:
+    """Measure the jobs `runs` times at each size."""
+    with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
+        async with running(Path(folder)) as targets, BenchCluster(Path(folder), layout) as site:
+            loads = _Loads(site, targets)
+            await loads.deploy()
+            loads.use_new_input(_WARM_UP_ROWS)
+            await loads.run(jobs.PLAIN)
+            for size in sorted([*sizes] * runs):
+                for rows in sorted({jobs.rows_of(name, size) for name in names}, reverse=True):
+                    loads.use_new_input(rows)
+                    chosen = [name for name in names if jobs.rows_of(name, size) == rows]
+                    await _compare(
+                        loads, figures, [one for one in chosen if one != jobs.PLAIN], rows
+                    )
+
+
+async def _compare(loads: "_Loads", figures: Figures, names: list[str], rows: int) -> None:
+    async def run(job: str) -> _Usage:
+        usage = await loads.run(job)
+        memory = Goal(job, f"{rows:,} rows, worker memory", "MB", worst=_MEMORY_MB_MAX)
+        figures.note(memory, usage.worker_mb, cpu_s=round(usage.cpu_s, 2), seconds=usage.seconds)
+        if job == jobs.PLAIN:
+            figures.note(Goal(job, f"{rows:,} rows, CPU", "s"), usage.cpu_s)
+        return usage
+
+    before = await run(jobs.PLAIN)
+    for start in range(0, len(names), _JOBS_BETWEEN_PLAIN_LOADS):
+        usages = {job: await run(job) for job in names[start : start + _JOBS_BETWEEN_PLAIN_LOADS]}
+        after = await run(jobs.PLAIN)
+        for job, usage in usages.items():
+            divisor, unit = (before.cpu_s + after.cpu_s) / 2, "x plain"
+            if job in jobs.SCRIPTED:
+                divisor, unit = max(divisor, await loads.script_cpu_s(job)), "x script"
+            figures.note(
+                Goal(job, f"{rows:,} rows, CPU", unit, jobs.ratio_goal(job)), usage.cpu_s / divisor
+            )
+        before = after
+
+
+class _Loads:
+    """Runs and verifies one job at a time."""
+
+    def __init__(self, site: BenchCluster, targets: Targets) -> None:
+        self._site, self._targets, self._node = site, targets, next(iter(site.nodes))
+        self._ids = range(0)
+        self._expected: dict[str, Checksums] = {}
+
+    async def deploy(self) -> None:
+        targets, name = self._targets, servers.ENVIRONMENT
+        connections = {
+            "files": {"root": str(targets.files)},
+            "inbox": {"root": str(targets.inbox)},
+            "api": {"base_url": f"http://127.0.0.1:{targets.api_port}"},
+            "store": {
+                "url": f"postgresql://tester@127.0.0.1:{targets.database.port}/store",
+                "password": servers.password_file(self._site.folder, postgresql_server.PASSWORD),
+                "tls": "off",
+            },
+        }
+        settings = {
+            "environment": name,
+            "connections": connections,
+            "triggers": {"watched-folder": "on"},
+        }
+        files = jobs.repository() | {f"environments/{name}.yaml": json.dumps(settings)}
+        await self._site.post(self._node, "/apply", {"files": files}, environment=name)
+
+    def use_new_input(self, rows: int) -> None:
+        """Continue with other keys, because `dedup` and the watcher remember the earlier ones."""
+        self._ids, self._expected = range(self._ids.stop, self._ids.stop + rows), {}
+        for path in self._targets.files.glob("*.csv"):
+            path.unlink()
+
+    async def script_cpu_s(self, job: str) -> float:
+        return await asyncio.to_thread(
+            reference.script_cpu_s, job, self._input(job), self._targets.api_port
+        )
+
+    async def run(self, job: str) -> _Usage:
+        site, path = self._site, self._input(job)
+        await self._targets.reset(job, self._ids)
+        if job == "delete-missing":
+            await self._execute(job, self._input(jobs.PLAIN))
+        async with site.undisturbed():
+            for pid in site.pids():
+                machine.reset_peak(pid)
+            cpu_before, started = self._cpu_s(), time.perf_counter()
+            execution = await self._execute(job, path)
+            cpu_s, seconds = self._cpu_s() - cpu_before, time.perf_counter() - started
+        peak_mb = max(machine.peak_mb(pid) for pid, role in site.pids().items() if role == "worker")
+        if job not in self._expected:
+            self._expected[job] = Checksums().add(reference.results(job, path))
+        actual, expected = (
+            await self._targets.checksums(execution["dead_letters"]),
+            self._expected[job],
+        )
+        if actual != expected:
+            raise Disturbed(f"the rows and checksums of {job} should be {expected}, not {actual}")
+        return _Usage(cpu_s, round(seconds, 1), peak_mb)
+
+    def _input(self, job: str) -> Path:
+        path = self._targets.files / order_lines.file_of(job)
+        if not path.exists():
+            order_lines.write(path, self._ids)
+        return path
+
+    def _cpu_s(self) -> float:
+        return sum(machine.cpu_seconds(self._site.pids()).values()) + database_cpu_s(
+            self._targets.database
+        )
+
+    async def _execute(self, job: str, path: Path) -> dict[str, Any]:
+        site, started = self._site, time.monotonic()
+        if job == "watched-folder":
+            execution = await self._deliver(job, path)
+        else:
+            body = {
+                "process": job,
+                "environment": servers.ENVIRONMENT,
+                "input": {"file": path.name},
+            }
+            execution = (await site.post(self._node, "/executions", body))["execution"]
+        while True:
+            shown: dict[str, Any] = await site.send("GET", self._node, f"/executions/{execution}")
+            seconds = time.monotonic() - started
+            if (shown["state"], shown["attempts"]) == ("COMPLETED", 1):
+                return shown
+            if shown["state"] in TERMINAL | PARKED or seconds > _WITHIN_S:
+                raise Disturbed(f"{job} did not complete in one attempt: {shown}")
+            await asyncio.sleep(min(2, 0.1 + seconds / 10))
+
+    async def _deliver(self, job: str, path: Path) -> str:
+        """Put the file into the watched folder, and return its execution once it has been moved."""
+        delivered = self._targets.inbox / f"{self._ids.start}.csv"
+        delivered.hardlink_to(path)
+
+        async def is_moved() -> bool | None:
+            return None if delivered.exists() else True
+
+        await poll_until(is_moved, what="the watched file to be moved", within_s=_WITHIN_S)
+        listed = await self._site.send("GET", self._node, "/executions", process=job)
+        if not listed["items"]:
+            raise Disturbed("the watched file started no execution")
+        return str(max(item["id"] for item in listed["items"]))
