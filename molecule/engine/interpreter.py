@@ -353,11 +353,11 @@ def _place_inputs(run: Run) -> None:
 
 def _resume_main(run: Run) -> None:
     """Resume every frame of the main sequence."""
-    for block in windows.blocks_with_batches(run) if run.load is not None else ():
+    if run.load is not None:
         if not run.has_store:
-            run.with_batches(block.node, partial(_resume_main, run))
+            run.with_batches(run.steps[0], partial(_resume_main, run))
             return
-        windows.open_inputs(run, block)
+        windows.open_restored(run)
     for sequence in list(walk(run.roots[0])) if run.roots else ():
         _resume(run, sequence)
 

@@ -77,7 +77,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     "layout": Field.layout(),
     "large": Field.boolean(
         "Store the file in the cluster instead of memory, so that a `split` step "
-        "directly before a `foreach` can stream its records. Requires `format: bytes`."
+        "can stream its records. Requires `format: bytes`."
     ),
 }
 

@@ -125,6 +125,13 @@ class StepNode:
     """For a step with a connection: the gate of the enclosing `guard`."""
     undo: tuple["StepNode", ...] = ()
     """The compensation steps. They see this step's document and its `$result`."""
+    variables_read: frozenset[str] | None = None
+    """The variables in the expressions of the step and its nested steps, or None if unknown."""
+
+    def may_read(self, variable: str) -> bool:
+        """Return whether the step's result may depend on `$variable`."""
+        uses_context = self.built_in_type in ("", "raise")
+        return uses_context or self.variables_read is None or variable in self.variables_read
 
     @property
     def connection(self) -> str | None:

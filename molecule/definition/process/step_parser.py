@@ -163,6 +163,15 @@ class StepParser:
         return instance
 
     def _step(self, node: YamlNode, where: str, scope: StepScope) -> StepNode | None:
+        read = self.reader.engine.read
+        earlier = set(read)
+        read.clear()
+        try:
+            return self._build_step(node, where, scope)
+        finally:
+            read |= earlier
+
+    def _build_step(self, node: YamlNode, where: str, scope: StepScope) -> StepNode | None:
         if not self.reader.is_map(node, where):
             return None
         id_, component = self._id(node, where), self._component(node, where)
@@ -228,6 +237,7 @@ class StepParser:
             when_empty=fields.when_empty(reads=_replaces_document(instance)),
             guard=scope.guard if spec.connection else NO_GATE,
             undo=self._undo(node, where, StepScope(path, undo=True), effect),
+            variables_read=frozenset(self.reader.engine.read),  # After all expressions are parsed.
         )
 
     def _nested_scope(self, node: YamlNode, spec: Spec, where: str, here: StepScope) -> StepScope:

@@ -134,7 +134,8 @@ def _on_failure(run: Run, frame: Batched, failure: Failure) -> None:
 def _apply(run: Run, frame: Batched, outcome: BatchOutcome) -> bool:
     """Move the documents of one call on; return False if nothing continues."""
     sequence, node = frame.sequence, frame.node
-    for parent in outcome.parents:
+    has_undo = outcome.parents and any(step.undo for step in run.process.definition.all_steps())
+    for parent in run.lists.documents(outcome.parents) if has_undo else outcome.parents:
         run.register_parent(sequence, parent)
     for row in outcome.failed:
         frame.failed = frame.failed or row.failure

@@ -9,7 +9,16 @@ from typing import Final
 
 from molecule.engine.batches import progress
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Effects, Foreach, Scope, Sequence, Streamed, walk
+from molecule.engine.state.frames import (
+    Branches,
+    Effects,
+    Foreach,
+    Repeat,
+    Scope,
+    Sequence,
+    Streamed,
+    walk,
+)
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
 
@@ -80,18 +89,20 @@ def load_iterations(run: Run, block: Foreach) -> None:
     inputs.window = DocumentList(chain.from_iterable(block.loaded.values()))
 
 
-def blocks_with_batches(run: Run) -> list[Scope]:
-    """Return the blocks whose input has batches."""
-    frames = (sequence.inner for root in run.roots for sequence in walk(root))
-    return [frame for frame in frames if isinstance(frame, Scope) and frame.inputs.has_batches]
-
-
-def open_inputs(run: Run, block: Scope) -> None:
-    """Make the rows of a block's input searchable by id. Checkpoints do not hold that index."""
-    if isinstance(block, Foreach):
-        load_iterations(run, block)
-    else:
-        run.lists.index(block.inputs)
+def open_restored(run: Run) -> None:
+    """Make the batches of blocks and of `$parent` searchable. Checkpoints hold no indexes."""
+    registries = [run.parents]
+    for frame in [sequence.inner for root in run.roots for sequence in walk(root)]:
+        if isinstance(frame, Foreach) and frame.inputs.has_batches:
+            load_iterations(run, frame)
+        elif isinstance(frame, Scope):
+            run.lists.searchable(frame.inputs)
+        if isinstance(frame, Repeat | Streamed):
+            registries.append(frame.parents)
+        elif isinstance(frame, Branches):
+            registries += frame.parents.values()
+    for registry in registries:
+        registry.open(run.lists.store)
 
 
 def _window_rows(wanted: int, item: Document) -> int:

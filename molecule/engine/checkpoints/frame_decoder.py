@@ -13,7 +13,7 @@ from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec,
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
 from molecule.engine.flow import compensation
 from molecule.engine.protocol import failures
-from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     DELAY,
     UNDO,
@@ -28,6 +28,7 @@ from molecule.engine.state.frames import (
     Streamed,
     Try,
 )
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json, payload

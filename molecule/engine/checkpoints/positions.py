@@ -22,7 +22,7 @@ from molecule.engine.flow import quoted_secrets as stored_quotes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
-from molecule.engine.state.document_lists import Block, DocumentList, Parents
+from molecule.engine.state.document_lists import Block, DocumentList
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     Batched,
@@ -41,6 +41,7 @@ from molecule.engine.state.frames import (
     Try,
     walk,
 )
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef

@@ -18,10 +18,10 @@ from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import (
     DocumentList,
-    Parents,
     lineage,
 )
 from molecule.engine.state.frames import Block, Branches, Sequence, root_of
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 

@@ -9,9 +9,10 @@ Invariant: saving starts only when the execution would otherwise complete.
 from collections.abc import Iterable
 
 from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
-from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import Sequence
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId

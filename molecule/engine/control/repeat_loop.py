@@ -13,8 +13,9 @@ from molecule.engine.flow import step_contexts
 from molecule.engine.operations import waits
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, Parents, ancestor
+from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import DELAY, Paused, Repeat, Sequence
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model.effect import ErrorClass

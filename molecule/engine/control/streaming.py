@@ -17,8 +17,9 @@ from molecule.engine.operations import child_executions
 from molecule.engine.protocol.events import PartsRead
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ReadParts, StepNote
-from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence, Streamed
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass

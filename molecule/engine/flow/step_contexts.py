@@ -157,10 +157,11 @@ def for_batch(run: Run, sequence: Sequence, node: StepNode, first: Document) -> 
 
 
 def share_names(run: Run, sequence: Sequence, items: Iterable[Document]) -> bool:
-    """Return whether all these documents and batches have the same `$parent` and caught error."""
-    if isinstance(caught_at(sequence), DocumentList):
+    """Return whether the current step sees the same `$parent` and caught error for all items."""
+    node = sequence.steps[sequence.index]
+    if node.may_read("error") and isinstance(caught_at(sequence), DocumentList):
         return False
-    if not run.process.definition.reads_parent:
+    if not (run.process.definition.reads_parent and node.may_read("parent")):
         return True
     parent, *others = {item.id.rpartition(".")[0] for item in items}
     registries = (*enclosing_parents(sequence), run.parents)

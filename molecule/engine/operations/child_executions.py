@@ -22,7 +22,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
-from molecule.engine.state.document_lists import DocumentList, Parents, lineage
+from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     Effects,
@@ -31,6 +31,7 @@ from molecule.engine.state.frames import (
     Sequence,
     enclosing_parents,
 )
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
 from molecule.model.document import Document

@@ -7,7 +7,6 @@ position repeatedly therefore costs only as much as the new documents.
 import hashlib
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
 from itertools import chain, pairwise
 from typing import Final
 
@@ -273,68 +272,6 @@ class DocumentList:
             return
         documents = list(chain.from_iterable(block.documents for block in last))
         self._sealed[-_MERGED_BLOCKS:] = [_block_from_fragments(contents, documents)]
-
-
-class Parents:
-    """The documents that were split, by id, which supply `$parent` to their descendants.
-
-    If an id reappears with a different value, for example after a `call`, the new value applies
-    once it is split again. `of_path` marks the registry of one path of `branch` or `parallel`,
-    whose other paths hold the same documents.
-    """
-
-    __slots__ = ("_above", "_by_id", "_first", "listed", "of_path")
-
-    def __init__(self, items: Iterable[Document] = (), *, of_path: bool = False) -> None:
-        self._by_id: dict[DocumentId, Document] = {}
-        self._first: dict[DocumentId, Document] = {}
-        """The first version of each document that was split more than once."""
-        self._above: set[str] = set()
-        self.listed = DocumentList()
-        self.of_path = of_path
-        for document in items:
-            self.add(document)
-
-    def add(self, document: Document) -> None:
-        """Register a document, replacing any earlier one with the same id."""
-        existing = self._by_id.get(document.id)
-        if existing == document:
-            return
-        if existing is not None:
-            self._first.setdefault(document.id, existing)
-        self._by_id[document.id] = document
-        self.listed.append(document)
-        above = document.id.rpartition(".")[0]
-        if above not in self._above:
-            self._above.update(("", *lineage(DocumentId(above))))
-
-    def has_any_below(self, name: str) -> bool:
-        """Return True if a descendant of this id is registered."""
-        return name in self._above
-
-    def add_if_absent(self, document: Document) -> None:
-        """Register a document unless one with the same id is already registered."""
-        if document.id not in self._by_id:
-            self.add(document)
-
-    def get(self, name: DocumentId) -> Document | None:
-        """Return the parent document most recently registered under this id, or None."""
-        return self._by_id.get(name)
-
-    def first(self, name: DocumentId) -> Document | None:
-        """Return the parent document first registered under this id, or None."""
-        return self._first.get(name) or self._by_id.get(name)
-
-    def add_unique(self, document: Document) -> DocumentId:
-        """Register a document under a new unique id that is never replaced; return that id."""
-        number = 1
-        while True:
-            name = DocumentId(f"{document.id}~{number}")
-            existing = self._by_id.get(name)
-            if existing is None or existing.value == document.value:
-                self.add_if_absent(replace(document, id=name))
-                return name
-            number += 1
 
 
 def in_input_order(inputs: Sequence[Document], outputs: Sequence[Document]) -> Sequence[Document]:

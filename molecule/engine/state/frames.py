@@ -24,8 +24,9 @@ from molecule.component.streaming_split import START, Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
-from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.id_set import IdSet
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.document import Document

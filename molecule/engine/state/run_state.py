@@ -32,7 +32,7 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.engine.state.child_execution_steps import child_steps
-from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables
 from molecule.engine.state.failure_percentage import FailureShare
 from molecule.engine.state.frames import (
@@ -51,6 +51,7 @@ from molecule.engine.state.frames import (
     enclosing_repeats,
     walk,
 )
+from molecule.engine.state.parents import Parents
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, count_documents
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
@@ -542,12 +543,19 @@ class Run:
         for registry in (*enclosing_parents(sequence), self.parents):
             if not registry.of_path:
                 remember(registry, document)
-                return
-            if self.process.definition.reads_parent:
+            elif self.process.definition.reads_parent:
                 registry.add(document)
                 # Compensations that run after the path, or under an earlier release, search the
                 # outer registries.
                 remember = Parents.add_if_absent
+            if not registry.is_open:
+                self.open_parents(registry)
+            if not registry.of_path:
+                return
+
+    def open_parents(self, registry: Parents) -> None:
+        """Load the batches of a `$parent` registry before any further step starts."""
+        self.with_batches(self.steps[0], lambda: registry.open(self.lists.store))
 
     def confirm(self, key: EffectKey, how: str) -> None:
         """Queue an effect's outcome for the next command."""

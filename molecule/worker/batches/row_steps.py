@@ -93,6 +93,9 @@ def run(item: RunBatches, store: BatchAccess) -> BatchOutcome:
     result = _run_columns(item, chosen) if chosen.count else RowsOutcome(chosen)
     if result is None:
         is_unchanged = _run_documents(item, chosen, store, outcome)
+        if outcome.parents:
+            is_all = len(outcome.parents) == chosen.count
+            outcome.parents = stored(chosen if is_all else Rows.of_documents(outcome.parents))
         result = RowsOutcome(chosen if is_unchanged else Rows(0))
     outcome.failed += _failed_rows(item, chosen, result.errors)
     outcome.routed |= {path: stored(part) for path, part in result.paths.items() if part.count}

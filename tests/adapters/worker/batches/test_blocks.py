@@ -99,3 +99,17 @@ def test_a_large_file_needs_no_foreach(point):
     execution.given = documents(execution.stored.keep("rows.csv", content.encode()))
     assert [one.value["n"] for one in execution.run().documents] == list(map(str, range(1_200)))
     assert set(delivered(execution)) == set(range(1_200))
+
+
+@pytest.mark.parametrize("point", [-1, 70, 150])
+def test_parents_that_do_not_fit_in_memory_reach_their_lines_in_any_order(point):
+    execution = load(
+        'type: split, path: \'[{"line": 0}, {"line": 1}]\'',
+        "type: sort, by: line",
+        "type: target.put",
+        "type: map, to: '[line, $parent.n]'",
+        limits=SMALL,
+        crash=at_points([point]),
+    )
+    expected = [[line, n] for line in (0, 1) for n in range(130)]
+    assert [one.value for one in execution.run().documents] == expected
