@@ -10,8 +10,8 @@ from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.batches import pure_steps, unpacking, windows, writes
-from molecule.engine.control import blocks, streaming
+from molecule.engine.batches import windows, writes
+from molecule.engine.control import blocks, pure_steps, streaming, unpacking
 from molecule.engine.flow import (
     block_results,
     body_retries,

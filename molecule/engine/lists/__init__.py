@@ -1,1 +1,1 @@
-"""Select, order and pack the documents of lists of any length, in bounded memory."""
+"""Index, merge and pack the documents of lists of any length, in bounded memory."""

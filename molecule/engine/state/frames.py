@@ -106,7 +106,7 @@ class Local:
 
 @dataclass(slots=True, eq=False)
 class Batched:
-    """The frame of a pure step whose input contains batches; see `batches/pure_steps.py`.
+    """The frame of a pure step whose input contains batches; see `control/pure_steps.py`.
 
     `next` is the index of the first unfinished input, and the running call has `taken` inputs.
     """

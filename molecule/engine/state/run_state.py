@@ -17,7 +17,6 @@ from molecule.component.http_response import Answer
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
-from molecule.engine.lists.list_operations import IN_MEMORY, Lists
 from molecule.engine.protocol.events import OpenIntent, StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.held_progress import HeldProgress
@@ -51,6 +50,7 @@ from molecule.engine.state.frames import (
     enclosing_repeats,
     walk,
 )
+from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, count_documents

@@ -12,13 +12,13 @@ from molecule.component.contract import Emit, EndExecution, StepContext
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.flow import block_results, step_outcomes
 from molecule.engine.lists import merging
-from molecule.engine.lists.list_operations import Lists
 from molecule.engine.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import SELECTED, BatchOutcome, FailedRow, Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, RunStep
 from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from molecule.component.batches import external_sort
-from molecule.engine.batches import unpacking
+from molecule.engine.control import unpacking
 from tests.fakes.loads import Load
 
 READ = "{id: read, type: file.read, connection: files, path: rows.jsonl, format: json_lines}"

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from molecule.engine.lists.list_operations import IN_MEMORY, Lists
 from molecule.engine.lists.row_index import ABSENT
 from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.model.document import Document, Stored
 from molecule.model.settings.batch_size import BatchSize
 from molecule.worker.batches.in_memory import InMemoryBatchStore, InMemoryDocuments

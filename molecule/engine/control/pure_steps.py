@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import takewhile
 
 from molecule.definition.process.model import StepNode
-from molecule.engine.batches import progress, unpacking
-from molecule.engine.control import blocks
+from molecule.engine.batches import progress
+from molecule.engine.control import blocks, unpacking
 from molecule.engine.flow import (
     block_results,
     early_return,
