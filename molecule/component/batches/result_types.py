@@ -37,15 +37,6 @@ def mapped_types(
     return types
 
 
-def content_types(
-    expression: Expression | None, document: Document, content: Any, names: Names
-) -> FieldTypes:
-    """Return the field types of what an optional expression selects from a document."""
-    if expression is None:
-        return document.types
-    return unnest(result_type(expression, document, content, names))
-
-
 def result_type(
     expression: Expression, document: Document, result: Any, names: Names | None
 ) -> str:

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Final
 
 from molecule.call_timeouts import time_limit
-from molecule.component.batches.result_types import content_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -37,6 +36,7 @@ from molecule.connectors.file.path_style import PathStyle
 from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.type_inheritance import inherited_types
 
 _HASH_LENGTH: Final = 16
 ACROSS_FAILOVER: Final = (
@@ -95,7 +95,7 @@ class BaseWrite:
         content: bytes | Stored = value
         format_ = _format_of(value) if self._format == "auto" else self._format
         if not isinstance(value, Stored) or format_ != "bytes":
-            types = content_types(self._content, document, value, context.names)
+            types = inherited_types(document.value, document.types, value)
             content = writing.write(
                 value, format_, charset=self._charset, layout=self._layout, types=types
             )

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
-from molecule.component.batches.result_types import content_types
 from molecule.component.config import Config
 from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
@@ -21,6 +20,7 @@ from molecule.connectors.support import tls
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.type_inheritance import inherited_types
 
 ADDRESS: Final = {
     "password": Field.credential("Password to log in with."),
@@ -160,7 +160,7 @@ class Content:
         Raises a data error if the format cannot represent the value.
         """
         value: Any = self._content.value(document, names) if self._content else document.value
-        types = content_types(self._content, document, value, names)
+        types = inherited_types(document.value, document.types, value)
         return writing.write(
             value, self._format, charset=self._charset, layout=self._layout, types=types
         )

@@ -4,7 +4,6 @@ Invariant: a conversion is exact, or it returns None.
 """
 
 import re
-import uuid
 from decimal import Decimal
 from typing import Any, Final
 
@@ -106,7 +105,9 @@ def _converted(column: Column, type_: Any) -> Any | None:
 
 def _from_texts(column: Column, type_: Any) -> Any:
     if type_ == pa.uuid():
-        return pa.array([one and uuid.UUID(one).bytes for one in column.values], type_)
+        return pa.array(
+            [one and bytes.fromhex(one.replace("-", "")) for one in column.values], type_
+        )
     if pa.types.is_time(type_):
         instants = pa.array([one and f"1970-01-01T{one}" for one in column.values], pa.string())
         return instants.cast(pa.timestamp(type_.unit)).cast(type_)

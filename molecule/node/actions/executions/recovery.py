@@ -270,7 +270,9 @@ def edit_input(content: bytes, edits: Mapping[str, Any], *, execution: str) -> b
     mark = f"~{number % 10**7}~{number // 10**7 % 10**7}"
     return payload.encode_documents(
         [
-            replace(one, id=_marked(one.id, mark), value=values.get(_marked(one.id, ""), one.value))
+            replace(
+                one.with_value(values.get(_marked(one.id, ""), one.value)), id=_marked(one.id, mark)
+            )
             for one in documents
         ]
     )
