@@ -44,6 +44,12 @@ def memfd_create(name: str) -> int:
     return _checked(_LIBC.memfd_create(name.encode(), _CLOSE_ON_EXEC))
 
 
+def release_free_memory() -> None:
+    """Return the free pages of every thread's heap to the system, if the C library is glibc."""
+    if hasattr(_LIBC, "malloc_trim"):
+        _LIBC.malloc_trim(ctypes.c_size_t(0))
+
+
 def use_batch_scheduling(slice_ms: int) -> None:
     """Make this thread, and those that it starts, wait for a CPU instead of preempting others.
 

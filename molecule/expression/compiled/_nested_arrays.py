@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 from molecule.expression.compiled.syntax import DOCUMENT, Node, Object, Operation, Path
 from molecule.expression.nothing import NOTHING
 from molecule.model.encoding.arrow_arrays import Array, pa, pc
-from molecule.model.encoding.arrow_columns import objects_of
-from molecule.model.encoding.columns import Column
+from molecule.model.encoding.arrow_columns import as_arrow, objects_of
+from molecule.model.encoding.columns import Column, Kind
 
 _INDEX_MAX: Final = 2**20
 _FIELD_BYTES: Final = 24
@@ -28,13 +28,13 @@ class _Values(NamedTuple):
 
 def whole_rows(fields: Mapping[str, Column], length_max: int) -> Column | None:
     """Return the result of `$`, or None if a row is not flat or may exceed the size limit."""
-    column = objects_of(fields)
-    if column is None:
+    if any(one.kind is Kind.ANY for one in fields.values()):
         return None
-    strings = (array for array in column.array.flatten() if pa.types.is_string(array.type))
+    fields = {name: as_arrow(one) for name, one in fields.items()}
+    strings = (one.array for one in fields.values() if one.is_arrow and one.kind is Kind.TEXT)
     longest = sum(pc.max(pc.binary_length(array)).as_py() or 0 for array in strings)
     bound = (longest + sum(map(len, fields))) * _ESCAPE_BYTES + len(fields) * _FIELD_BYTES
-    return column if bound <= length_max else None
+    return objects_of(fields) if bound <= length_max else None
 
 
 def precompute(node: Node, nested: Mapping[str, Column], results: dict[Path, list[Any]]) -> Node:

@@ -4,7 +4,7 @@ An array holds strings or integers, which may be null, or objects or lists of su
 never null.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import pyarrow as pa
@@ -20,6 +20,7 @@ _ESCAPED_IN_JSON: Final = bytes(range(32)) + b'"\\'
 
 # The default allocator keeps freed memory that Python objects could use.
 pa.set_memory_pool(pa.system_memory_pool())
+_ZERO: Final = pa.array([0], pa.int32())
 
 
 def integers(values: Sequence[int | None]) -> Array:
@@ -75,18 +76,36 @@ def json_bytes(array: Array) -> int:
 
 def pack(array: Array) -> bytes:
     """Return a compressed Arrow IPC stream, after its uncompressed size."""
-    batch, sink = pa.record_batch([_with_lengths(array)], [""]), pa.BufferOutputStream()
-    with pa.ipc.new_stream(sink, batch.schema) as writer:
-        writer.write_batch(batch)
-    content = sink.getvalue()
+    content = _to_stream(_with_lengths(array))
     return b"".join((len(content).to_bytes(_LENGTH_BYTES), pa.Codec("zstd", 1).compress(content)))
 
 
+def pack_objects(fields: Mapping[str, bytes]) -> bytes:
+    """Pack objects whose fields are packed already. The size 0 marks this form."""
+    parts = [pa.array([packed], pa.binary()) for packed in fields.values()]
+    return b"".join(
+        (bytes(_LENGTH_BYTES), _to_stream(pa.StructArray.from_arrays(parts, list(fields))))
+    )
+
+
 def unpack(packed: bytes) -> Array:
-    """Reverse `pack`."""
-    size_bytes = int.from_bytes(packed[:_LENGTH_BYTES])
-    content = pa.Codec("zstd").decompress(memoryview(packed)[_LENGTH_BYTES:], size_bytes)
-    return _with_offsets(pa.ipc.open_stream(content).read_next_batch()[0][0])
+    """Reverse `pack` or `pack_objects`."""
+    size_bytes, content = int.from_bytes(packed[:_LENGTH_BYTES]), memoryview(packed)[_LENGTH_BYTES:]
+    if size_bytes:
+        return _with_offsets(_from_stream(pa.Codec("zstd").decompress(content, size_bytes)))
+    fields = _from_stream(pa.py_buffer(content)).as_py()
+    return pa.StructArray.from_arrays(list(map(unpack, fields.values())), list(fields))
+
+
+def _to_stream(one_value: Array) -> Any:
+    batch, sink = pa.record_batch([one_value], [""]), pa.BufferOutputStream()
+    with pa.ipc.new_stream(sink, batch.schema) as writer:
+        writer.write_batch(batch)
+    return sink.getvalue()
+
+
+def _from_stream(content: Any) -> Any:
+    return pa.ipc.open_stream(content).read_next_batch()[0][0]
 
 
 def _with_lengths(array: Array) -> Array:
@@ -106,7 +125,7 @@ def _with_lengths(array: Array) -> Array:
 
 def _small(lengths: Array) -> Array:
     fits = (pc.max(lengths).as_py() or 0) <= _BYTE_MAX
-    return lists(lengths.cast(pa.uint8()) if fits else lengths, [0, len(lengths)])
+    return lists(lengths.cast(pa.uint8(), safe=False) if fits else lengths, [0, len(lengths)])
 
 
 def _with_offsets(parts: Any) -> Array:
@@ -116,10 +135,9 @@ def _with_offsets(parts: Any) -> Array:
         fields = parts["fields"]
         arrays = [_with_offsets(fields[at]) for at in range(len(fields))]
         return pa.StructArray.from_arrays(arrays, fields.type.names)
-    lengths, zero = parts["lengths"].values, pa.array([0], pa.int32())
-    offsets = pc.cumulative_sum(
-        pa.concat_arrays([zero, lengths.cast(pa.int32()).fill_null(zero[0])])
-    )
+    lengths = parts["lengths"].values
+    sizes = pa.concat_arrays([_ZERO, lengths.cast(pa.int32())])
+    offsets = pc.cumulative_sum(sizes.fill_null(_ZERO[0]) if lengths.null_count else sizes)
     if "items" in parts:
         return pa.ListArray.from_arrays(offsets, _with_offsets(parts["items"]))
     buffers = [lengths.buffers()[0], offsets.buffers()[1], parts["text"].as_buffer()]

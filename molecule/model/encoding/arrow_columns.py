@@ -110,13 +110,21 @@ def _has_nested_null(array: Array) -> bool:
     return bool(has_null or (is_list and _has_nested_null(array.flatten())))
 
 
+def as_arrow(column: Column) -> Column:
+    """Return the column as an Arrow column, if an array can hold its values."""
+    array = None if column.is_arrow else array_of(column)
+    return column if array is None else ArrowColumn(array, column.kind, column.declared)
+
+
 def objects_of(fields: Mapping[str, Column]) -> ArrowColumn | None:
-    """Return a column of objects with these flat fields, or None if an array cannot hold them."""
-    names = sorted(fields)
-    if any(fields[name].kind is Kind.ANY or "\0" in name for name in names):
+    """Return a column of objects with these flat fields, or None unless all are Arrow columns."""
+    if any(
+        not one.is_arrow or one.kind is Kind.ANY or "\0" in name for name, one in fields.items()
+    ):
         return None
-    arrays = [array_of(fields[name]) for name in names]
-    if any(array is None for array in arrays):
-        return None
-    declared = nest({name: fields[name].declared for name in names if fields[name].declared})
-    return ArrowColumn(pa.StructArray.from_arrays(arrays, names), Kind.ANY, declared)
+    named = sorted(fields.items())
+    packed = arrow_arrays.pack_objects({name: one.packed for name, one in named})
+    count = len(named[0][1].array)
+    size_bytes = sum(one.size_bytes + count * len(f'"{name}":') for name, one in named)
+    declared = nest({name: one.declared for name, one in named if one.declared})
+    return ArrowColumn(packed, Kind.ANY, declared, size_bytes)

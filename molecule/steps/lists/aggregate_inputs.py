@@ -97,6 +97,10 @@ class AggregateInputs:
                 errors = self._invalid_values(index, filled) | errors
             elif filled is not column:
                 fields[f"{_ABSENT}{index}"] = Column([one is NOTHING for one in column.values])
+        if any(column.is_arrow for column in columns):
+            from molecule.model.encoding.arrow_columns import as_arrow
+
+            fields = {name: as_arrow(column) for name, column in fields.items()}
         heads = replace(rows, columns=dict(zip(by.items, keys, strict=True)) or None, whole=None)
         nulls = {WHOLE_VALUE: Column([None] * len(rows), Kind.TEXT)}
         return heads, Rows(len(rows), fields or nulls), errors

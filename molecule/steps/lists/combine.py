@@ -83,6 +83,7 @@ class Combine(BatchListStep):
         self._by = config.optional_expression("by")
         self._size = config.integer("size")
         self._format = config.optional_text("format")
+        self._name = f"the combined {self._format} file"
         self._charset = config.text("charset")
         self._layout = read_layout(self._format or "", config.anything("layout"))
         self._separator = config.text("separator")
@@ -106,18 +107,20 @@ class Combine(BatchListStep):
             else:
                 yield whole
                 return
-        for groups in Grouping(source, self._keyed(source), self._size):
-            if self._format is None:
-                yield _lists(groups.in_memory("combine: a list needs", "set `size` or a `format`"))
-                continue
-            heads = groups.heads.with_columns({}).documents()
-            for head, table in zip(heads, self._tables(groups), strict=True):
-                is_text = self._format == "text"
-                yield (
-                    self._text(head, table, _new_sink(source))
-                    if is_text
-                    else self._file(head, table, sink)
-                )
+        grouping = Grouping(source, self._keyed(source), self._size)
+        tables = (
+            pair
+            for groups in grouping
+            for pair in zip(
+                groups.heads.with_columns({}).documents(), self._tables(groups), strict=True
+            )
+        )
+        if self._format is None:
+            yield from map(_lists, grouping)
+        elif self._format == "text":
+            yield from (self._text(*pair, _new_sink(source)) for pair in tables)
+        else:
+            yield from sink.stored_alike((self._file(*pair, sink) for pair in tables), self._name)
 
     def _keyed(self, source: LongList) -> Iterator[KeyedRows]:
         for batch in source.batches():
@@ -161,7 +164,7 @@ class Combine(BatchListStep):
 
     def _file(self, head: Document, table: Table, sink: FileSink) -> Document:
         self._write(table, sink.write)
-        content = sink.finish(f"the combined {self._format} file")
+        content = sink.finish(self._name)
         return Document(head.id, content, MEDIA_TYPES[str(self._format)], head.properties)
 
     def _text(self, head: Document, table: Table, sink: FileSink) -> Document:
@@ -196,6 +199,7 @@ def _heads(rows: Rows) -> Rows:
 
 
 def _lists(groups: Groups) -> Rows:
+    groups = groups.in_memory("combine: a list needs", "set `size` or a `format`")
     members = groups.members.as_column()
     lists = Column.of_typed(
         members.in_lists(groups.offsets, "").values, group_types(members, groups.offsets)

@@ -17,6 +17,8 @@ from molecule.model.naming.ids import Digest
 SpilledRows = Callable[[], Rows]
 _NO_PART: Final = DocumentRef(Digest(""), 0)
 _BLOCK_ROWS_MIN: Final = 64
+_NATURAL_RUNS_MAX: Final = 3
+"""The merge holds a whole batch of each run that is sorted already, such as one file."""
 
 
 def spill(source: LongList, rows: Rows) -> SpilledRows:
@@ -48,7 +50,7 @@ def sort_by_number(source: LongList, batches: Iterable[Rows]) -> Iterator[Rows]:
     All rows before the next unread block are then complete, and at most one block per run remains.
     """
     blocks: list[tuple[int, SpilledRows]] = []
-    for parts, is_full in _runs(source, batches):
+    for parts, is_full in _runs(source, _unsorted(source, batches, blocks)):
         run = _sorted(parts)
         if not blocks and not is_full:
             yield run
@@ -65,6 +67,20 @@ def sort_by_number(source: LongList, batches: Iterable[Rows]) -> Iterator[Rows]:
         stop = bisect_left(_numbers(run), blocks[-1][0]) if blocks else len(run)
         yield run.slice(0, stop)
         rest = run.slice(stop, len(run))
+
+
+def _unsorted(
+    source: LongList, batches: Iterable[Rows], blocks: list[tuple[int, SpilledRows]]
+) -> Iterator[Rows]:
+    """Yield the batches that need sorting. The others join `blocks` without being decoded."""
+    last, runs_left = -1, 0 if source.is_in_memory else _NATURAL_RUNS_MAX
+    for rows in batches:
+        numbers = _numbers(rows)
+        if runs_left > (numbers[0] < last) and sorted(numbers) == numbers:
+            last, runs_left = numbers[-1], runs_left - (numbers[0] < last)
+            blocks.append((numbers[0], spill(source, rows)))
+        else:
+            yield rows
 
 
 def _runs(source: LongList, batches: Iterable[Rows]) -> Iterator[tuple[list[Rows], bool]]:

@@ -8,14 +8,17 @@ Invariant: memory and disk space are released when the last reference to the byt
 import os
 import tempfile
 import threading
+import time
 import weakref
 from typing import Final
 
+from molecule import kernel_calls
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 _MEMORY_BYTES_MAX: Final = 48 * 1024 * 1024
 _FILE_BYTES_MAX: Final = 64 * 1024 * 1024
+_TRIM_EVERY_S: Final = 1.0
 _NONCE_BYTES: Final = 12
 
 
@@ -66,12 +69,17 @@ class Spill:
 
     def __init__(self, memory_bytes_max: int = _MEMORY_BYTES_MAX) -> None:
         self._free_bytes = memory_bytes_max
+        self._trimmed_s = time.monotonic()
         # Reentrant, because the garbage collector may release bytes at any point.
         self._lock = threading.RLock()
         self._file: weakref.ref[_File] | None = None
 
     def put(self, content: bytes) -> SpilledBytes:
         """Keep the bytes. Raises `StepError` if they cannot be written."""
+        if time.monotonic() - self._trimmed_s > _TRIM_EVERY_S:
+            # Each thread that has worked on a list would otherwise keep its peak memory.
+            self._trimmed_s = time.monotonic()
+            kernel_calls.release_free_memory()
         with self._lock:
             if len(content) <= self._free_bytes:
                 self._free_bytes -= len(content)

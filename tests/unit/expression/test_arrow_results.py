@@ -8,8 +8,8 @@ from molecule.config import Limits
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
-from molecule.model.encoding.arrow_columns import ArrowColumn, array_of, objects_of
-from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.arrow_columns import as_arrow, objects_of
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 
 ENGINE = create_engine("jlens", Limits())
@@ -43,9 +43,7 @@ def test_results_equal_those_of_single_documents(source):
     expression, pick, evaluated = compile_one(source, ENGINE), random.Random(2).choice, 0
     for _ in range(120):
         fields = {name: Column([pick(NUMBERS), pick(NUMBERS * 3 + UNUSUAL)]) for name in "ba"}
-        rows = Rows(
-            2, {name: ArrowColumn(array_of(one), Kind.TEXT) for name, one in fields.items()}
-        )
+        rows = Rows(2, {name: as_arrow(one) for name, one in fields.items()})
         if result := expression.compiled.run_in_arrow(rows):
             evaluated += 1
             assert repr(result.values) == repr(
@@ -67,7 +65,10 @@ def test_results_equal_those_of_single_documents(source):
     ],
 )
 def test_joining_columns_changes_no_value(other):
-    first, alike = objects_of({"a": Column([1]), "b": Column(["x"])}), {"a": None, "b": "y"}
+    first, alike = (
+        objects_of({"a": as_arrow(Column([1])), "b": as_arrow(Column(["x"]))}),
+        {"a": None, "b": "y"},
+    )
     assert Column.concat([first, Column([alike])]).is_arrow
     joined = Column.concat([first, Column([alike, other])])
     assert (joined.is_arrow, repr(joined.values[2])) == (False, repr(other))

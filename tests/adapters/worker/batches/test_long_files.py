@@ -83,6 +83,15 @@ async def test_a_large_file_is_stored_in_parts_and_written(files, tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["out", "rows.jsonl"]
 
 
+async def test_files_that_exceed_memory_together_are_all_stored(files, monkeypatch):
+    steps = process(combine("format: json, size: 550"))
+    expected = (await Load(steps, files).outcome()).values
+    monkeypatch.setattr(file_sink, "_IN_MEMORY_BYTES_MAX", 40_000)
+    load = Load(steps, files)
+    assert [one["size_bytes"] for one in (await load.outcome()).values] == list(map(len, expected))
+    assert set(expected) <= set(load.node.store.values())
+
+
 @pytest.mark.usefixtures("small_parts")
 @pytest.mark.parametrize(
     ("steps", "message"),
