@@ -20,6 +20,7 @@ from molecule.component.formats.resumable_reading import ChunksFrom, Mark, Resum
 from molecule.expression.expression import data_error
 from molecule.model.document import Document, Stored
 from molecule.model.field_types import NO_TYPES, FieldTypes
+from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import error_details
 
 _BATCH_RECORDS: Final = 1_000
@@ -64,9 +65,10 @@ class Parts:
 
 def part_of(document: Document, number: int, value: Any, types: FieldTypes = NO_TYPES) -> Document:
     """Return the child document for record `number` of `document`."""
-    part = document.child(number, value)
     kind = "text/plain" if isinstance(value, str) else "application/json"
-    return Document(part.id, value, kind, part.properties, types)
+    return Document(
+        DocumentId(f"{document.id}.{number}"), value, kind, dict(document.properties), types
+    )
 
 
 class PartReader:

@@ -62,6 +62,9 @@ def resume_drained(run: Run) -> bool:
     """
     drains, run.drains = run.drains, []
     for block in drains:
+        if run.continuations:
+            run.drain(block)  # The pending transition may still stop this block.
+            continue
         if block.sequence.dropped and not isinstance(block, Effects):
             continue  # an enclosing scope failed
         if block.sequence.inner is not block:

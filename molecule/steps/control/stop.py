@@ -1,10 +1,12 @@
 """The `stop` step: drop documents, or end the whole execution."""
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emitted, EndExecution, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
+from molecule.model.encoding.row_batches import Rows
 
 
 @step(
@@ -39,3 +41,7 @@ class Stop:
     def process(self, document: Document, context: StepContext) -> Emitted:  # noqa: ARG002
         """Emit nothing, or end the execution."""
         return EndExecution(self._reason) if self._ends_all else ()
+
+    def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:  # noqa: ARG002
+        """Drop a batch without decoding it."""
+        return None if self._ends_all else RowsOutcome(Rows(0))

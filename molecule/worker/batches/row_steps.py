@@ -141,6 +141,7 @@ def _run_documents(item: RunBatches, rows: Rows, store: BatchAccess, outcome: Ba
     step, documents = item.step, rows.documents()
     writers: dict[str | None, ListWriter] = defaultdict(partial(ListWriter, store))
     selects = step.spec.returns or step.spec.per.startswith("block")
+    is_list, replaces = step.spec.per == "list", step.output.mode is OutputMode.REPLACE
     unchanged, is_changed = 0, False
     for start in range(0, len(documents), _DOCUMENTS_PER_CALL):
         part = documents[start : start + _DOCUMENTS_PER_CALL]
@@ -157,8 +158,10 @@ def _run_documents(item: RunBatches, rows: Rows, store: BatchAccess, outcome: Ba
             else:
                 if item.keeps_parents and any(one.document.id != document.id for one in result):
                     outcome.parents.append(document)
-                is_list = step.spec.per == "list"
-                emitted = result if is_list else step_outcomes.routed(step, document, result)
+                is_plain = replaces and len(result) == 1 and result[0].path is None
+                emitted = (
+                    result if is_plain or is_list else step_outcomes.routed(step, document, result)
+                )
             if isinstance(emitted, Failure):
                 outcome.failed.append(FailedRow(document, emitted))
                 emitted = ()
