@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import httpx2
+import yaml
 
 from chaos.runner import clocks, last_release, volumes
 from chaos.runner.clocks import Clock
@@ -221,6 +222,9 @@ async def open_cluster(
         peers = await links.listen()
         place = cluster_folder.create(folder, Layout(nodes=voters, peers=peers))
         links.forward_to({node.id: node.rpc for node in place.nodes})
+        if Requirement.RELEASE not in needs:  # The last release may not know the setting.
+            for node in place.nodes:
+                _use_small_batches(node.config)
         local = (
             last_release.create_cluster(place)
             if Requirement.RELEASE in needs
@@ -248,6 +252,12 @@ async def open_cluster(
         yield cluster
     finally:
         await cluster.close()
+
+
+def _use_small_batches(config: Path) -> None:
+    settings = yaml.safe_load(config.read_text(encoding="utf-8"))
+    settings.setdefault("limits", {})["batch_rows"] = 2
+    config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
 
 
 async def deploy(cluster: ClusterUnderTest, files: Mapping[str, str], environment: str) -> None:

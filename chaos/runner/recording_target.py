@@ -4,6 +4,7 @@
 * `POST /plain/STEP/NAME` applies every request.
 * `GET` on either path returns whether the effect was applied.
 * `GET /late/STEP/NAME` responds after a long delay.
+* `GET /rows/NAME` returns a list of numbered rows.
 
 Faults can make the target slow, fail before applying an effect, or drop the response after applying
 it.
@@ -36,6 +37,7 @@ done".
 """
 _SLOW_APPLY_S = 4.0
 _LATE_S = (15.0, 20.0)
+ROWS = 9
 
 
 @dataclass(slots=True)
@@ -83,6 +85,7 @@ class RecordingTarget:
             app.router.add_post(f"/{kind}/{{step}}/{{name}}", self._handle_effect)
             app.router.add_get(f"/{kind}/{{step}}/{{name}}", self._handle_query)
         app.router.add_get("/late/{step}/{name}", self._handle_late)
+        app.router.add_get("/rows/{name}", self._handle_rows)
         self._runner = web.AppRunner(app, handler_cancellation=False, shutdown_timeout=1)
         await self._runner.setup()
         await web.TCPSite(self._runner, HOST, 0).start()
@@ -144,6 +147,10 @@ class RecordingTarget:
     async def _handle_late(self, request: web.Request) -> web.Response:
         await asyncio.sleep(self.rng.uniform(*_LATE_S))
         return web.json_response({"seen": request.match_info["name"]})
+
+    async def _handle_rows(self, request: web.Request) -> web.Response:
+        name = request.match_info["name"]
+        return web.json_response({"rows": [{"name": name, "n": n} for n in range(ROWS)]})
 
     async def _handle_query(self, request: web.Request) -> web.Response:
         is_applied = request.path in self._applied

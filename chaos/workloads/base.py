@@ -27,7 +27,7 @@ from molecule.model.effect import Effect
 STEP_TIMEOUT_S: Final = 5
 EFFECT_TIMEOUT_MAX_S: Final = 8
 """The longest timeout of any step with an effect."""
-_RETRY: Final = "{max: 50, first: 200ms, cap: 2s}"
+RETRY: Final = "{max: 50, first: 200ms, cap: 2s}"
 """Enough retries to outlast every fault of the target, so that no execution fails."""
 IN_LANES: Final = "{concurrency: {by: lane, limit: 1, on_park: block}}"
 """Process options that serialize the executions of each lane (concurrency key)."""
@@ -135,7 +135,7 @@ def idempotent_step(step: str) -> str:
     path: "/keyed/{step}/${{name}}"
     effect: idempotent
     timeout: {STEP_TIMEOUT_S}s
-    retry: {_RETRY}
+    retry: {RETRY}
     output: keep
 """
 
@@ -149,7 +149,7 @@ def once_step(step: str, *, timeout_s: int = STEP_TIMEOUT_S) -> str:
     path: "/plain/{step}/${{name}}"
     effect: once
     timeout: {timeout_s}s
-    retry: {_RETRY}
+    retry: {RETRY}
     output: keep
     verify:
       steps:
@@ -170,7 +170,7 @@ def exactly_once_step(step: str, type_: str, **fields: str) -> str:
     type: {type_}
 {"".join(lines)}    exactly_once: true
     timeout: {STEP_TIMEOUT_S}s
-    retry: {_RETRY}
+    retry: {RETRY}
     output: keep
 """
 

@@ -11,6 +11,7 @@ from chaos.workloads.deploys import Deploys
 from chaos.workloads.forks import Forks
 from chaos.workloads.journeys import Journeys
 from chaos.workloads.lanes import Lanes
+from chaos.workloads.loads import Loads
 from chaos.workloads.messages import Messages
 from chaos.workloads.orders import Orders
 from chaos.workloads.probes import Probes
@@ -24,6 +25,7 @@ _FACTORIES: Final[Mapping[str, Callable[[], Workload]]] = {
     "turns": Turns,
     "forks": Forks,
     "journeys": Journeys,
+    "loads": Loads,
     "callers": Callers,
     "probes": Probes,
     "registers": Registers,

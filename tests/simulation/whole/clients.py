@@ -138,6 +138,7 @@ class Users:
             scheduled=self._scheduled,
             optional=any(kind in processes.OPTIONAL for kind in self._kinds),
             long=any(kind in processes.LONG for kind in self._kinds),
+            load=processes.LOAD in self._kinds,
             pure=processes.PURE in self._kinds,
             fast=any(kind in processes.FAST for kind in self._kinds),
         )

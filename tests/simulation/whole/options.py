@@ -12,6 +12,7 @@ class WholeOptions:
     pause_s: float = 0.4
     input_bytes: int = 20
     inline_bytes_max: int = 16_384
+    batch_rows: int = 16_384
     wall_off_s: float = 0.0
     wall_set_s: float = 0.0
     """How far all wall clocks jump forward at the start, which leaves cluster time behind them."""

@@ -199,7 +199,22 @@ FAST = {
     ),
 }
 """Processes whose executions leave an unreachable node before its lease expires."""
+LOAD = "load"
+_LOAD_ROWS = 5
+_LOAD = _process(
+    LOAD,
+    f"  - {{id: read, type: target.rows, connection: desk, of: '[0..{_LOAD_ROWS}]'}}\n"
+    "  - {id: shape, type: map, to: {n: $, of: $execution.id}}\n"
+    f"  - id: some\n    type: decision\n    if: n = {_LOAD_ROWS}\n"
+    "    then: [{id: skip, type: stop}]\n    else:\n"
+    + _inside(_put("one"), 4)
+    + "  - {id: order, type: sort, by: [{by: n, order: descending}]}\n"
+    + _once_step("two", verified=True)
+    + _put("three"),
+)
+"""A process whose list is held in batches, in runs with a small `batch_rows`."""
 STEPS: dict[str, tuple[str, ...]] = {
+    LOAD: ("some/one", "two", "three"),
     PURE: (),
     "fast": ("one", "two", "three"),
     "fast-spread": ("each/one", "each/two", "three"),
@@ -240,12 +255,14 @@ def deployment(
     long: bool = False,
     pure: bool = False,
     fast: bool = False,
+    load: bool = False,
 ) -> tuple[bytes, ...]:
     """Return the commands with which `molecule apply` would activate the processes."""
     texts = {**PROCESSES, **({TICKS: _SCHEDULED} if scheduled else {})}
     texts |= OPTIONAL if optional else {}
     texts |= LONG if long else {}
     texts |= FAST if fast else {}
+    texts |= {LOAD: _LOAD} if load else {}
     texts |= {PURE: _PURE} if pure else {}
     files = {f"processes/{name}.yaml": text.encode() for name, text in texts.items()}
     files["connections/desk.yaml"] = b"connection: desk\nconnector: target\n"
@@ -299,6 +316,8 @@ DOCUMENTS = {"many": 4, "batch": 2, SPREAD: 4, "fast-spread": 3, "lists": 12, "c
 
 def documents_of(process: str, key: str) -> tuple[str, ...]:
     """Return the IDs of the documents that pass through each step of this submission."""
+    if process == LOAD:
+        return tuple(f"0.{number}" for number in range(_LOAD_ROWS))
     if process == TICKS:
         return (f"{key}/0",)
     return tuple(str(number) for number in range(DOCUMENTS.get(process, 1)))

@@ -15,7 +15,9 @@ from typing import Any
 
 from molecule.definition import package
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.worker.attempts import runner
 from molecule.worker.node_client import kernel_lease
+from tests.simulation.whole.list_thread import SimulatedLists
 from tests.simulation.whole.loop import RUNNING, ProcessLoop
 
 WALL_EPOCH_S = 1_700_000_000.0
@@ -94,6 +96,7 @@ def simulated_runtime() -> Iterator[None]:
         (secrets, "token_hex", _seeded(secrets.token_hex, lambda p, n: p.rng.randbytes(n).hex())),
         (kernel_lease, "resident_bytes", _memory),
         (package, "open_package", _opener()),
+        (runner, "LongLists", SimulatedLists),
     ]
     # Nothing reads the interpreter's set of all tasks, and maintaining it is slow.
     tasks = getattr(asyncio.tasks, "_all_tasks", None)

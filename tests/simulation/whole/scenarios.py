@@ -70,6 +70,8 @@ AIMS: Mapping[str, Aim] = {
         },
         {"clients": 4, "pause_s": 0.3, "slow": 0.3, "processes": (*processes.FAST, "lanes")},
     ),
+    # Owners change while lists are held in batches.
+    "loads": Aim({}, {"drains": True, "batch_rows": 2, "processes": (processes.LOAD,)}),
     # The iterations of one execution run on several nodes.
     "parts": Aim({}, {"drains": True, "clients": 4, "processes": (processes.SPREAD,)}),
 }

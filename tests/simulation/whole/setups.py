@@ -44,6 +44,8 @@ _PURE = 0.5
 """The share of runs in which callers also wait for a pure process."""
 _FAST = 0.5
 """The share of runs that also have processes with `fast_failover`."""
+_LOAD = 0.3
+"""The share of runs that also load a list in batches of two rows."""
 
 
 def random_options(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
@@ -171,6 +173,8 @@ def run(
             whole = replace(whole, processes=(*whole.processes, processes.PURE))
         if random.Random(f"whole fast {seed}").random() < _FAST:
             whole = replace(whole, processes=(*whole.processes, *processes.FAST))
+        if random.Random(f"whole load {seed}").random() < _LOAD:
+            whole = replace(whole, processes=(*whole.processes, processes.LOAD), batch_rows=2)
     off: AbstractContextManager[None] = contextlib.nullcontext()
     beside = off
     guards = Guards()

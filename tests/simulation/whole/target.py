@@ -8,7 +8,7 @@ import asyncio
 import math
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from molecule.component.config import Config
@@ -256,6 +256,15 @@ class Ask(fakes.Ask):
         return Reply(({"count": await client.count(f"{origin}/{request.body}", call)},))
 
 
+@operation("target.rows", replace(_SPEC, fields={"of": Field.expression("The array.")}))
+class ReadRows(fakes.ReadRows):
+    """A read that outputs a list."""
+
+    async def perform(self, client: Any, request: Request, call: CallContext) -> Reply:
+        await client.count(call.effect_key, call)
+        return Reply(tuple(request.body))
+
+
 @step("target.crash", Spec(summary="End the worker that runs it.", fields={}, errors="None."))
 class Crash:
     """A poison step that kills its worker."""
@@ -274,6 +283,6 @@ class Crash:
 def registry() -> Registry:
     """Return a registry with the built-in steps and triggers and the target's operations."""
     found = discover(("molecule.steps", "molecule.triggers"), extensions=False)
-    for component in (Client, Tell, Put, Ask, Crash):
+    for component in (Client, Tell, Put, Ask, ReadRows, Crash):
         found.add(component)
     return found

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from molecule.worker.batches.batch_store import BatchStore
 from tests.simulation import limits
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault
@@ -95,6 +96,19 @@ def test_whole_nodes_keep_the_contract_for_executions_with_parts(seeds: random.R
             break
     assert parts > 0
     assert moved > 0
+
+
+@pytest.mark.slow
+def test_a_new_owner_continues_a_load_from_its_batches(seeds: random.Random, monkeypatch) -> None:
+    fetched, fetch = [], BatchStore.fetch
+    monkeypatch.setattr(BatchStore, "fetch", lambda *args: fetched.append(1) or fetch(*args))
+    setup = WholeSetup(faults=FAULTS, toward="loads")
+    for _ in range(RUNS_MAX):
+        report = setup.run(seeds.getrandbits(40))
+        assert report.violation is None, explain(report, setup)
+        if fetched:
+            break
+    assert fetched
 
 
 def _emptied_by_watchdog(world: WholeWorld) -> list[str]:

@@ -119,6 +119,7 @@ class WholeWorld(World):
         self.limits = Limits(
             payload_inline_bytes_max=whole.inline_bytes_max,
             entry_bytes_max=NodeMember.bounds.entry_bytes_max,
+            batch_rows=whole.batch_rows,
             document_repair_every_ms=1_000,
             document_collect_every_ms=2_000,
             **(gray_failure.LIMITS if whole.watched else {}),
