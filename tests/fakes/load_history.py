@@ -63,11 +63,12 @@ class LoadHistory:
 
 
 class _NamedLoad(Load):
-    name = ""
+    name = begins_at = ""
 
     def order(self):
         order = super().order()
         order.execution, order.rules = self.name, RULES_VERSION
+        order.begins_at = self.begins_at
         return order
 
 

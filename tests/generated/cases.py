@@ -13,6 +13,9 @@ from tests.generated.reference.steps import WRITES
 
 registry = cache(target.registry)
 ON_ERROR = ("fail", "fail_document", "dead_letter", "drop", "continue")
+TYPES = {"price": "numeric(38,3)", "at": "timestamptz(9)", "blob": "bytea"}
+TIMES = ("2024-02-29T23:59:59.123456789+05:30", "0001-01-01T00:00:00Z", "2026-01-01T12:00:00Z")
+_ROW_COUNTS = (0, 1, 15, *(2, 3, 3, 4, 4, 5, 8) * 3)
 _DEPTH_MAX = 3
 
 
@@ -44,6 +47,7 @@ class Draw(random.Random):
 
     def start(self, without):
         self._ids, self._enclosing = count(1), []
+        self._integers = [2**53 + 1, -(2**63), 1] if self.random() < 0.15 else [1]
         self._without = without
         self._odd_share = self.choice([0, 0.1, 0.2, 0.3])
         # Each case favours a few steps, so that rare ones also meet each other.
@@ -82,12 +86,11 @@ class Draw(random.Random):
         )
 
     def row(self, number):
-        times = ["2024-02-29T23:59:59.123456789+05:30", "0001-01-01", "12:00:00"]
         fields = {
-            "at": self._cell(times, [None]),
+            "at": self._cell(TIMES, [None]),
             "note": self._cell(["", "c0ffee", '€\n"', None], [ABSENT]),
             "blob": self._cell([b"\xff\x00", zlib.compress(b"a")], [b"", None, ABSENT]),
-            "big": self._cell([2**53 + 1, -(2**63), 1], [0.1, True, {"a": None}]),
+            "big": self._cell(self._integers, [0.1, True, {"a": None}]),
             "lines": [self.line(number + at) for at in range(self.pick(0, 1, 1, 2, 3))],
         }
         return self.line(number) | present(fields)
@@ -248,9 +251,7 @@ def generate(seed, without=(), *, is_modelled=True):
     draw = Draw(seed)
     while True:
         draw.start(without)
-        rows = [
-            draw.row(number) for number in range(draw.pick(0, 1, 2, 3, 3, 5, 5, 8, 8, 9, 9, 16))
-        ]
+        rows = [draw.row(number) for number in range(draw.pick(*_ROW_COUNTS))]
         case = Case(seed, draw.steps(3), rows, is_read=not rows or draw.random() < 0.9)
         if not is_modelled:
             return replace(case, is_modelled=False)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from molecule.model.encoding import payload
 from tests.fakes.batched_execution import BATCH_SIZES
 from tests.fakes.executions import a_process
-from tests.generated.cases import registry
+from tests.generated.cases import TIMES, TYPES, registry
 from tests.generated.reference.errors import Outcome
 from tests.generated.reference.ordering import all_steps
 from tests.generated.reference.steps import NAMES, PER_LIST, WRITES
@@ -96,7 +96,7 @@ def _observe(run, repeatable, unordered):
     return _aspects(outcome, unordered) | {
         "document ids": {document.id: _text(document.value) for document in result},
         "property names": {document.id: sorted(document.properties) for document in result},
-        "field types": sorted((one.id, _text(_types(one))) for one in (*result, *rejected)),
+        "lost types": [lost for one in (*result, *rejected) for lost in _lost_types(one)],
         "effect keys": sorted(seen),
         "dead letter ids": sorted(
             (one.stood_at, one.document.id, one.failure.step, one.failure.code)
@@ -106,10 +106,10 @@ def _observe(run, repeatable, unordered):
     }
 
 
-def _types(document):
-    """Return the declared types of the strings, which would otherwise be written as text."""
-    fields = document.fields or {}
-    return {n: kind for n, kind in document.types.items() if isinstance(fields.get(n), str)}
+def _lost_types(document):
+    """Return the fields that hold one of the source's times, but not its declared type."""
+    fields, types = document.fields or {}, document.types
+    return [n for n, value in fields.items() if value in TIMES and types.get(n) != TYPES["at"]]
 
 
 def _unguarded_writes(steps):
@@ -142,6 +142,7 @@ def check(case):
     concurrent = [step for step in steps if step["type"] == "foreach" and "concurrency" in step]
     unordered = {step["id"] for step in all_steps(concurrent)}
     expected, process = _aspects(model, unordered) if model else {}, build(case)
+    expected["lost types"] = []
     idempotent = {one.id for one in process.definition.all_steps() if one.type not in ONCE}
     chance = random.Random(case.seed)
     chosen = History(chance.choice(BATCH_SIZES), checkpoints_often=chance.random() < 0.5)

@@ -12,11 +12,11 @@ from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import documents
 from tests.fakes.keyed_execution import KeyedExecution
 from tests.fakes.target import Target
+from tests.generated.cases import TYPES
 from tests.unit.cluster.builders import Replica
 
 _LIMITS = Limits()
 _EAGER_LIMITS = Limits(work_per_checkpoint_ms_max=0, effects_per_checkpoint_max=2)
-_TYPES = {"price": "numeric(38,3)", "at": "timestamptz(9)", "blob": "bytea"}
 _OUTAGE = "outage"
 
 
@@ -105,6 +105,9 @@ class _KeyedRun(_Run, KeyedExecution):
     def __init__(self, *arguments, **options):
         super().__init__(_Replica(), "e1", *arguments, **options)
 
+    def facts(self):
+        return replace(super().facts(), has_key_sets=True)
+
 
 def uses_cluster(process):
     return any(step.spec.inside == "cluster" for step in process.definition.all_steps())
@@ -115,8 +118,10 @@ def play(process, case, history):
     rows = copy.deepcopy(case.rows)
     run = (_KeyedRun if uses_cluster(process) else _Run)(
         process,
-        documents({}) if case.is_read else documents(*rows),
-        target=Target(rows=rows, types=_TYPES),
+        documents({})
+        if case.is_read
+        else tuple(replace(one, types=TYPES) for one in documents(*rows)),
+        target=Target(rows=rows, types=TYPES),
         batch_rows=history.size,
         seed=case.seed,
         limits=_EAGER_LIMITS if history.checkpoints_often else _LIMITS,

@@ -70,4 +70,4 @@ def report(case, difference):
     style = {"default_flow_style": True, "sort_keys": False, "width": 1_000, "allow_unicode": True}
     steps = "".join(f"  - {yaml.safe_dump(step, **style)}" for step in case.steps)
     source = "rows read" if case.is_read else "input"
-    return f"seed {case.seed}: {difference}\n  {source}: {case.rows}\n{steps}"
+    return f"{difference}\n  {source}: {case.rows}\n{steps}"

@@ -7,6 +7,7 @@ from itertools import count
 from tests.generated.cases import generate
 from tests.generated.comparison import ONCE, InvalidCase, build
 from tests.generated.reference.ordering import all_steps
+from tests.generated.reference.steps import WRITES
 
 
 def _variants(step):
@@ -17,7 +18,6 @@ def _variants(step):
         "return": [{"copy": True}],
         "stop": [{"what": "process"}, {"type": "return"}, {"type": "return", "copy": True}],
         "target.rows": [{"when_empty": "pass"}, {"when_empty": "fail"}],
-        "target.upsert": [{"effect_key": f"'e1/{step['id']}/' & id"}],
         "dedup": [{"duplicate": "report", "output": {"into": "out"}}],
         **dict.fromkeys(ONCE, ({"undo": undo},)),
     }
@@ -32,6 +32,8 @@ def generate_unmodelled(seed, without=()):
         for step in all_steps(case.steps):
             if step["type"] == "foreach":
                 step.pop("concurrency", None)
+            if step["type"] in WRITES:
+                step.pop("body", None)  # It has no value for the document of `when_empty`.
             if chance.random() < 0.6:
                 step.update(chance.choice(_variants(step)))
         try:

@@ -1,0 +1,19 @@
+"""Check one seed of any kind of generated test."""
+
+import asyncio
+
+from tests.generated import cases, comparison, load_histories, shrinking, unmodelled
+
+KINDS = ("processes", "unmodelled", "histories")
+
+
+def failure_of(kind, seed, without=()):
+    """Return None if the seed passes, or else a function that shrinks and describes its failure."""
+    if kind == "histories":
+        plan = load_histories.generate(seed)
+        problem = asyncio.run(load_histories.check(plan))
+        return problem and (lambda: asyncio.run(load_histories.report(plan, problem)))
+    generate = cases.generate if kind == "processes" else unmodelled.generate_unmodelled
+    case = generate(seed, without)
+    difference = comparison.check(case)
+    return difference and (lambda: shrinking.report(case, difference))
