@@ -27,7 +27,8 @@ class ArrowColumn(Column):
     ) -> None:
         super().__init__([], kind, declared)
         self._values, self._estimated_bytes = None, size_bytes
-        self._array, self._packed = (None, source) if isinstance(source, bytes) else (source, b"")
+        self._array: Array = None if isinstance(source, bytes) else source
+        self._packed = source if isinstance(source, bytes) else b""
 
     @property
     def array(self) -> Array:

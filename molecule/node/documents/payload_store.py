@@ -53,15 +53,6 @@ class LocalDocumentStore(Protocol):
         """Store `content`, and return once it is on disk."""
         ...
 
-    async def expand(self, content: bytes) -> bytes:
-        """Return encoded documents without batches, or their summary if they are too large."""
-        return await long_results.expand(
-            content,
-            lambda part: self.get(part.digest),
-            asyncio.to_thread,
-            bytes_max=self._limits.document_bytes_max,
-        )
-
     async def get(self, digest: Digest) -> bytes | None:
         """Return the verified content, or None if this node does not have it."""
         ...
@@ -234,6 +225,15 @@ class PayloadStore:
             ):
                 for learner in learners:
                     group.create_task(put_at_learner(learner))
+
+    async def expand(self, content: bytes) -> bytes:
+        """Return encoded documents without batches, or their summary if they are too large."""
+        return await long_results.expand(
+            content,
+            lambda part: self.get(part.digest),
+            asyncio.to_thread,
+            bytes_max=self._limits.document_bytes_max,
+        )
 
     async def read_row(self, row: StoredPayload) -> bytes:
         """Return the content of a state store row, fetching its document if it is not inline."""
