@@ -426,3 +426,16 @@ async def test_many_future_rows_hide_nothing_until_they_fail_the_trigger(
     monkeypatch.setattr(row_sources, "_FUTURE_ROWS_MAX", 2)
     with pytest.raises(StepError, match="more than 2 rows are in the future"):
         await looks(trigger, client, cluster, 1)
+
+
+async def test_the_columns_may_have_any_name(client, database):
+    await database.run("DROP TABLE planes")
+    await database.run(
+        """CREATE TABLE planes AS SELECT 'A' AS tail, 1 AS "Nr. (%)", 5 AS "Geändert am" """
+    )
+    trigger = a_trigger("sql.watch", **PLANES | {"key": "Nr. (%)", "watermark": "Geändert am"})
+    cluster = Cluster()
+    await looks(trigger, client, cluster, 12)
+    await database.run("INSERT INTO planes VALUES ('B', 2, 4)")
+    await looks(trigger, client, cluster, 2)
+    assert tails(cluster) == ["A", "B"]

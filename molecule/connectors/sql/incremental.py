@@ -22,7 +22,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connectors.sql.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
-from molecule.connectors.sql.dialects.base import Dialect, statement_error
+from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.mysql.values import to_utc
 from molecule.connectors.sql.statement import Statement
@@ -68,7 +68,7 @@ class Cursor:
     """The settings of an incremental load."""
 
     def __init__(self, config: Config, statement: Statement) -> None:
-        self.column = config.text("cursor")
+        self.column = check_column_name(config.text("cursor"), "cursor")
         self.since = _text(config.anything("since")) if config.has("since") else None
         self.statement = statement
         self._lookback = _text(config.anything("lookback")) if config.has("lookback") else "0"

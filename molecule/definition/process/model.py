@@ -277,6 +277,8 @@ class RereadPlan:
     """The writes that need the records of earlier reads."""
     once: tuple[str, ...] = ()
     """The `once` steps of a load that a retry must not repeat."""
+    reads: Mapping[str, bool] = field(default_factory=dict)
+    """The reads before any write, and whether each is always a list."""
 
 
 @dataclass(frozen=True, slots=True)

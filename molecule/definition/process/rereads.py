@@ -20,8 +20,10 @@ _OVERWRITING_VERBS: Final = frozenset({"upsert", "update", "delete", "write", "m
 _LIST_VERBS: Final = frozenset({"list", "paginate", "fetch", "split", "diff"})
 _TABLE_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "parquet", "excel"})
 _CLEARING: Final = re.compile(
-    r"\s*(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+([^\s;]+)(.*)", re.IGNORECASE | re.DOTALL
+    r"\b(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+((?:[^\s;,]+\s*,\s*)*[^\s;,]+)(.*)",
+    re.IGNORECASE | re.DOTALL,
 )
+_INSERTING: Final = re.compile(r"\bINSERT\s+INTO\s+([^\s(]+)", re.IGNORECASE)
 
 
 def plan(steps: Sequence[StepNode]) -> RereadPlan:
@@ -31,7 +33,7 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
     renewed: dict[str, set[str]] = {}
     keyed: set[str] = set()
     harmless: set[str] = set()
-    is_load = False
+    reads: dict[str, bool] = {}
     for source in (step for step in every if _numbers_rows(steps, step)):
         is_list, combined_by = _is_always_list(source), ""
         if source.type == "diff":
@@ -43,9 +45,8 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
                 is_list, combined_by = True, combined_by or step.path
             if not step_roles.delivers(step):
                 continue
-            is_load = is_load or is_list
-            clearing = [one.path for one in every[: every.index(step)] if _clears(one, step)]
-            harmless.update([*clearing, step.path] if clearing else ())
+            reads[source.path] = is_list
+            clearing = _clearing_steps(every, step)
             if step.effect is Effect.ONCE or step.effect_key is not None:
                 continue
             if clearing or _overwrites(step):
@@ -55,9 +56,15 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
                     sources.setdefault(source.path, RowSource(step.path, is_list))
             elif not step.spec.inside or step.type == "dispatch":
                 sources[source.path] = RowSource(step.path, is_list, combined_by)
-                keyed.update([step.path] if is_list else ())
-    once = {step.path for step in every if is_load and step.effect is Effect.ONCE}
-    return RereadPlan(sources, renewed, tuple(sorted(keyed)), tuple(sorted(once - harmless)))
+                keyed.add(step.path)
+    for step in every if reads else ():
+        for path in _clearing_steps(every, step):
+            # A refresh starts again in full, so its target ends up equal to the new read.
+            harmless.update((path, step.path))
+            for repeated in (path, step.path):
+                renewed.setdefault(repeated, set()).add(path)
+    once = {step.path for step in every if reads and step.effect is Effect.ONCE}
+    return RereadPlan(sources, renewed, tuple(sorted(keyed)), tuple(sorted(once - harmless)), reads)
 
 
 def _numbers_rows(steps: Sequence[StepNode], step: StepNode) -> bool:
@@ -85,25 +92,53 @@ def _overwrites(step: StepNode) -> bool:
     return _verb(step) in _OVERWRITING_VERBS or step.type in ("http.request", "object.put")
 
 
-def _clears(earlier: StepNode, write: StepNode) -> bool:
-    """Return whether a step deletes, in every run, the rows that an insert then writes."""
-    if write.type != "sql.insert" or earlier.connection != write.connection:
+def _clearing_steps(every: list[StepNode], write: StepNode) -> list[str]:
+    """Return the steps that delete, in every run, the rows that an insert then writes."""
+    table = write.config.text("table") if write.type == "sql.insert" else ""
+    if inserting := _INSERTING.search(_statement(write)):
+        table = inserting[1]
+    if not table or write.effect_key is not None:
+        return []
+    return [
+        step.path
+        for step in every[: every.index(write)]
+        if step.connection == write.connection
+        and any(_is_same_table(name, table) for name in _cleared_tables(step))
+        and not any(_may_skip(block, step, write) for block in every)
+    ]
+
+
+def _cleared_tables(step: StepNode) -> list[str]:
+    is_single = step.effect is Effect.ONCE or _setting(step, "exactly_once")
+    if step.when is not None or step.effect_key is not None:
+        return []
+    if step.type == "sql.delete":
+        return [] if is_single else [step.config.text("table")]
+    match = _CLEARING.search(_statement(step))
+    if match is None or (is_single and "WHERE" in match[2].upper()):
+        return []
+    return match[1].split(",")
+
+
+def _may_skip(block: StepNode, step: StepNode, write: StepNode) -> bool:
+    """Return whether `block` may let the write run without `step`."""
+    if not step_roles.is_inside(step.path, block):
         return False
-    if earlier.when is not None or _setting(earlier, "exactly_once"):
-        return False
-    table = _table_name(write.config.text("table"))
-    if earlier.type == "sql.delete":
-        return _table_name(earlier.config.text("table")) == table
-    match = (
-        _CLEARING.match(earlier.config.text("statement")) if earlier.type == "sql.execute" else None
+    name = next(name for name, path in block.paths.items() if step in step_roles.nested(path))
+    is_certain = block.type in ("try", "branch", "call", "guard") and not name.startswith("catch.")
+    return write not in step_roles.nested(block.paths[name]) and not (
+        is_certain and block.when is None
     )
-    if match is None or _table_name(match[1]) != table:
-        return False
-    return earlier.effect is not Effect.ONCE or "WHERE" not in match[2].upper()
 
 
-def _table_name(sql: str) -> str:
-    return re.sub(r'["`\[\]]', "", sql).casefold()
+def _statement(step: StepNode) -> str:
+    return step.config.text("statement") if step.type == "sql.execute" else ""
+
+
+def _is_same_table(*names: str) -> bool:
+    """Compare two table names, which may be quoted and may name the default schema."""
+    plain = (re.sub(r'["`\[\]\s]', "", name).casefold() for name in names)
+    return len({re.sub(r"^(?:public|dbo|main)\.", "", name) for name in plain}) == 1
 
 
 def _verb(step: StepNode) -> str:

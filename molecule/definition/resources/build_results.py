@@ -117,11 +117,15 @@ class BuiltOptions:
 
 def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     steps = list(definition.all_steps())
+    rereads = definition.rereads
+    reads = rereads.reads if rereads.once or rereads.keyed else {}
     traits = {
         version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
         version_traits.UNDOES: any(step.undo for step in steps),
-        **{version_traits.ONCE_IN_LOAD + path: True for path in definition.rereads.once},
-        **{version_traits.NEEDS_READS + path: True for path in definition.rereads.keyed},
+        **{version_traits.ONCE_IN_LOAD + path: True for path in rereads.once},
+        **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
+        version_traits.LOADS: any(reads.values()),
+        **{version_traits.MAY_LOAD + path: not is_list for path, is_list in reads.items()},
     }
     return tuple(name for name, applies in traits.items() if applies)
 

@@ -106,7 +106,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree[load_progress.FIELD] = asdict(run.load)
     if run.held.reasons:
         tree["held"] = run.held.encode()
-    if run.key_renewal:
+    if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal
     if run.caught_errors:
         tree["caught_errors"] = run.caught_errors
@@ -188,7 +188,7 @@ def restore(
     if load_progress.FIELD in tree:
         run.load = LoadProgress(**tree[load_progress.FIELD])
     run.held.add(tree.get("held"))
-    run.key_renewal = tree.get("key_renewal", "")
+    run.key_renewal = tree.get("key_renewal")
     run.caught_errors = tree.get("caught_errors", 0)
     if "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])

@@ -218,7 +218,7 @@ def key_suffix(run: Run, sequence: Sequence) -> str:
     """Return the end of the generated effect keys, which tells iterations and reads apart."""
     suffix = "".join(f"~{number}" for number in iterations_at(run, sequence))
     causes = run.process.definition.rereads.renewed.get(sequence.steps[sequence.index].path)
-    if not causes:
+    if not causes or run.key_renewal is None:
         return suffix
     attempts, block = [], sequence.parent
     while block is not None:

@@ -22,6 +22,7 @@ from molecule.engine.state.frames import (
     Batched,
     Branches,
     Foreach,
+    Local,
     Paths,
     Scope,
     Sequence,
@@ -45,14 +46,16 @@ def on_error_applied(
 ) -> None:
     """Account for a document whose failure a step's `on_error` handles."""
     frame, is_kept = sequence.inner, node.on_error in _DEAD_LETTERS
+    if not _has_progress(run) or node.config.in_verify or enclosing_compensation(sequence):
+        return
     if isinstance(frame, Scope):
         is_alone = frame.inputs.count == 1 or (isinstance(frame, Try) and bool(frame.uncaught))
+    elif isinstance(frame, Local):
+        is_alone = node.spec.per != "list" or bool(frame.refused)
     else:
         is_alone = not (isinstance(frame, Batched) and frame.failure is not None)
-    is_handled = is_kept or (is_alone and _is_row_error(failure))
-    if (is_handled and is_alone and failure.step == node.path) or not _has_progress(run):
-        return
-    if node.config.in_verify or enclosing_compensation(sequence):
+    is_handled = is_kept or (is_alone and _is_row_error(run, failure))
+    if is_handled and is_alone and failure.step == node.path:
         return
     continues = node.on_error is OnError.CONTINUE
     is_lost = not is_handled and _skips_write(run, node, failure, continues=continues)
@@ -75,7 +78,7 @@ def on_caught(
     is_alone = block.inputs.count == 1 or failure is None
     for cause, failed in _by_failure(run, block, documents, failure):
         is_rejected = cause.error_class is ErrorClass.RAISED
-        is_handled = is_kept or (is_alone and (writes or is_rejected))
+        is_handled = is_kept or (is_alone and (writes or is_rejected) and _is_row_error(run, cause))
         is_lost = not is_handled and _skips_write(run, node, cause, continues=continues)
         _hold(run, block.sequence, cause, failed, are_inputs_lost=is_lost, is_kept=is_kept)
         # A catch that raises passes the failure on, to be handled again.
@@ -236,7 +239,11 @@ def _unfinished_steps(block: Scope, stop: StepNode) -> list[StepNode]:
     return [step for path in others for step in path]
 
 
-def _is_row_error(failure: Failure) -> bool:
+def _is_row_error(run: Run, failure: Failure) -> bool:
+    """Return whether one row caused the failure, and not the target or the rows sent with it."""
+    earlier = step_roles.before(run.process.definition.steps, failure.step)
+    if any(step.type == "combine" for step in earlier):
+        return False
     return (
         failure.error_class in (ErrorClass.DATA, ErrorClass.RAISED) or failure.code in _ROW_STATUSES
     )

@@ -16,9 +16,11 @@ from molecule.model.naming.ids import EffectKey
 def renew_keys(run: Run) -> None:
     """Choose new keys for overwriting steps, if a run without a checkpoint is not the first."""
     definition, facts = run.process.definition, run.facts
-    is_retry = facts.origin != (facts.part_of or facts.execution)
+    if not (definition.rereads.renewed and facts.has_key_sets):
+        return
+    run.key_renewal = ""
     is_restart = run.may_repeat and definition.options.failover == "restart"
-    if definition.rereads.renewed and (is_retry or is_restart):
+    if _is_retry(run) or is_restart:
         name = f"{facts.execution} {run.now_ms if is_restart else ''}"
         run.key_renewal = f"~{int.from_bytes(hashlib.sha256(name.encode()).digest()[:6])}"
 
@@ -28,6 +30,7 @@ def start_matching(run: Run, sequence: Sequence, input_depth: int) -> bool:
     node, documents = sequence.steps[sequence.index - 1], sequence.documents
     source = run.process.definition.rereads.sources.get(node.path)
     is_lookup = documents.count == 1 or all(item.id.endswith(".0") for item in documents)
+    is_lookup = is_lookup and not (run.may_repeat or _is_retry(run))  # It may have been a list.
     if source is None or not documents or (is_lookup and not source.is_always_list):
         sequence.unmatched_depth = None
         return False
@@ -68,6 +71,10 @@ def on_matched(run: Run, frame: Local, event: BatchesRan) -> None:
         run.record_in_timeline(sequence, node, note)
     sequence.documents = DocumentList(outcome.onward)
     run.ready.append(sequence)
+
+
+def _is_retry(run: Run) -> bool:
+    return run.facts.origin != (run.facts.part_of or run.facts.execution)
 
 
 def _is_in_foreach(sequence: Sequence) -> bool:

@@ -186,8 +186,10 @@ class Run:
     """The sequence whose current step ended the execution in this attempt."""
     has_progress: bool | None = None
     """Whether any step saves progress for later executions; None until that is needed."""
-    key_renewal = ""
-    """The end of the effect keys of overwriting steps, if the source is being read again."""
+    key_renewal: str | None = None
+    """The end of the effect keys of overwriting steps, which is empty in a first run. None if
+    the execution started before rules version 9, and must keep its keys.
+    """
     resume_refusal = ""
     """The reason why the execution cannot be resumed at that step."""
 

@@ -19,7 +19,7 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_identifier, check_table_name
+from molecule.connectors.sql.dialects.base import check_column_name, check_table_name
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
@@ -113,7 +113,7 @@ class SqlWatch:
 
     def __init__(self, config: Config) -> None:
         self._table = check_table_name(config.text("table"))
-        self._key = check_identifier(config.text("key"), "key")
+        self._key = check_column_name(config.text("key"), "key")
         self._watermark = _column(config, "watermark")
         self._mark = _column(config, "mark")
         self._margin_ms = config.duration_ms("margin") if config.has("margin") else _MARGIN_MS
@@ -213,4 +213,4 @@ class SqlWatch:
 
 def _column(config: Config, name: str) -> str | None:
     column = config.optional_text(name)
-    return check_identifier(column, name) if column is not None else None
+    return check_column_name(column, name) if column is not None else None

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows
+from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document, DocumentRef, Stored, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets, payload
@@ -51,6 +52,11 @@ class RowMatching:
         listing = wait_for(self._client.record_read)
         if not listing.sets and not listing.has_room:
             return item.documents  # A retry is refused, because the records are incomplete.
+        if not (listing.sets or item.source.is_always_list) and all(
+            name.endswith(".0") or name.count(".") <= item.input_depth
+            for name in Lists(self._store).ids(item.documents)
+        ):
+            return item.documents  # This is a lookup.
         start = 0
         for ids, values in self._groups():
             self._partitions.add(self._records(start, ids, values))

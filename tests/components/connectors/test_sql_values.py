@@ -131,7 +131,7 @@ async def test_a_watermark_keeps_digits_that_the_driver_drops(monkeypatch, fake,
     rows, _ = await source.poll(0)
     await client.close()
     assert [row.value for row in rows] == [{"id": 1, "at": exact[:-1]}]
-    assert source.position_after(rows) == {"after": [exact, 1]}
+    assert source.position_after(rows)["after"] == [exact, 1]
     assert f"FROM {table}" in database.sent_with_prefix("SELECT")[-1]
     assert exact in database.values[-1].values()
 

@@ -5,6 +5,7 @@ Process definitions are validated before the command is proposed.
 Invariant: a version's content never changes, and every active version exists.
 """
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
@@ -55,6 +56,13 @@ NOT_DEPLOYED_RULES: Final = 7
 
 _ON_DEAD_LETTER: Final = ("", "continue", "hold_key")
 _SPREADS: Final = ("", "node", "zone")
+_MORE_TRAITS_RULES: Final = 9
+
+
+def lacks_traits(state: ClusterState, version: Version, traits: Iterable[str]) -> bool:
+    """Return whether a stored version takes these traits, which a later release has found."""
+    is_open = not version.traits or state.rules_version >= _MORE_TRAITS_RULES
+    return is_open and set(traits) > set(version.traits)
 
 
 def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes) -> Outcome:
@@ -77,7 +85,7 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
     name = (ProcessName(command.process), VersionId(command.version))
     row = "/".join(name)
     if name in state.versions:
-        if options.traits and not state.versions[name].traits:
+        if lacks_traits(state, state.versions[name], options.traits):
             changes.dirty.mark("versions", row)
             state.versions[name] = replace(state.versions[name], traits=tuple(options.traits))
         return Applied(0, {"repeated": True})

@@ -13,6 +13,7 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.handlers.deployments.deployment_commands import lacks_traits
 from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -502,7 +503,7 @@ class Deployer:
                 replaces=built.version if settings_only else "",
             )
             stored = state.versions.get((name, VersionId(built.version)))
-            if stored is None or (built.options.traits and not stored.traits):
+            if stored is None or lacks_traits(state, stored, built.options.traits):
                 version = c.PutVersion(
                     process=built.process,
                     version=built.version,

@@ -28,6 +28,8 @@ class PastEffects:
     """The steps of any class that finished a run, except runs that `stopped` holds."""
     stopped: set[tuple[str, str]] = field(default_factory=set)
     """The executions and steps of runs that failed before they output any document."""
+    expanded: set[str] = field(default_factory=set)
+    """The steps that have output more documents than they received."""
     undone: dict[str, None] = field(default_factory=dict)
     parts: list[str] = field(default_factory=list)
     is_complete: bool = True
@@ -51,6 +53,8 @@ class PastEffects:
         self.once.update((step, None) for _, step in intents)
 
     def _add_run(self, execution: str, facts: View) -> None:
+        if facts.get("documents_out", 0) > facts.get("documents_in", 0):
+            self.expanded.add(facts["step"])
         if facts.get("error_code") and not facts["documents_out"]:
             self.stopped.add((execution, facts["step"]))
         else:

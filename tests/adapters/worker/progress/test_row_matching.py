@@ -42,7 +42,14 @@ async def test_retries_append_each_row_once_although_its_position_changes(shop, 
     assert "8 known rows, 2 new or changed" in str(last.node.timeline)
 
 
-@pytest.mark.parametrize("steps", [(READERS["cursor"], UPSERT), (CLEAR, READ, INSERT)])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (READERS["cursor"], UPSERT),
+        (CLEAR, READ, INSERT),
+        (CLEAR[:-1] + ", exactly_once: true}", READ, INSERT),
+    ],
+)
 async def test_a_retried_copy_or_refresh_equals_its_source(shop, steps):
     change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
     first = await shop.run(*steps, state="FAILED")
@@ -103,3 +110,20 @@ async def test_read_records_end_with_a_completion_or_expire(shop):
     shop.history.at_ms += 31 * 24 * 3_600_000
     await shop.run(READ)
     assert not shop.history.machine.state.key_sets
+
+
+async def test_the_last_row_of_a_list_is_not_taken_for_a_lookup(shop):
+    where = "WHERE id > :id AND id NOT IN (SELECT id FROM copies), parameters: {id: '0'}"
+    steps = READ.replace("ORDER BY id", where), INSERT
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 6")
+    first = await shop.run(*steps, state="FAILED")
+    change(shop, "UPDATE orders SET n = 6 WHERE id = 6")
+    await shop.run(*steps, retry_of=first)
+    assert shop.rows() == shop.rows("orders")
+
+
+async def test_a_refresh_that_was_not_chosen_repeats_no_row(shop):
+    steps = f"{{id: mode, type: decision, if: 1 = 2, then: [{CLEAR}]}}", READ, INSERT
+    first = await shop.run(*steps, "{id: oops, type: raise, code: LATE}", state="FAILED")
+    await shop.run(*steps, retry_of=first)
+    assert shop.rows() == shop.rows("orders")

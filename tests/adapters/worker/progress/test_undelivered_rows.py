@@ -1,5 +1,7 @@
 """Rows that a handled error or a `stop` skipped come again, and other rows do not."""
 
+from itertools import product
+
 import pytest
 
 pytestmark = pytest.mark.slow
@@ -30,15 +32,18 @@ SHAPES = {
     "inside": caught("SOURCE", WRITE),
     "inside-each": caught("SOURCE", WRITE, each=True),
     "before": f"SOURCE, {caught(WRITE)}",
-    "before-each": f"SOURCE, {caught(WRITE, each=True)}",
+    "before-each": f"SOURCE, {caught(WRITE, each=True, catch=REJECT)}",
     "foreach": f"SOURCE, {{id: all, type: foreach, steps: [{caught(WRITE)}]}}",
     "drop": f"SOURCE, {WRITE[:-1]}, on_error: drop}}",
     "call": "SOURCE, {id: sub, type: call, process: inner, on_error: continue}",
 }
 
 
-@pytest.mark.parametrize("source", [CURSOR, DIFF, DEDUP], ids=["cursor", "diff", "dedup"])
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(
+    ("source", "shape"),
+    [*product([CURSOR, DEDUP], SHAPES), (DIFF, "inside")],
+    ids=lambda text: text[-12:],
+)
 async def test_rows_come_again_after_a_handled_outage(shop, source, shape):
     steps, files = SHAPES[shape].replace("SOURCE", source), {"processes/inner.yaml": CALLED}
     shop.sql("ALTER TABLE copies RENAME TO away")

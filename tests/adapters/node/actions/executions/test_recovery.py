@@ -159,7 +159,7 @@ async def test_a_load_is_not_retried_after_a_once_effect(node: OneNode, how: str
     await fail(node, how=how)
     for name, version in node.state.versions.items():
         node.state.versions[name] = replace(
-            version, traits=("once_in_load:pay", "needs_reads:send")
+            version, traits=("loads", "once_in_load:pay", "needs_reads:send")
         )
     if how != "sent":
         assert await gateway.retry("e1")
