@@ -203,7 +203,9 @@ class Reply:
     number of results for each execution, and releases these at the next checkpoint.
     """
     upcoming: tuple[tuple[Any, ...] | None, ...] = field(default=(), kw_only=True)
-    """The `values` for the first of `CallContext.upcoming`. None leaves a request to be sent."""
+    """The `values` for the first of `CallContext.upcoming`. None leaves a request to be sent.
+    An operation with the attribute `looks_up_batches` returns those of each row of `perform_rows`.
+    """
     types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False)
     """The SQL types that the fields of `values` and `upcoming` have at their source."""
 

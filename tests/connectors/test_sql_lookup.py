@@ -5,9 +5,10 @@ import json
 import pytest
 import pytest_asyncio
 
+from molecule.config import Limits
 from molecule.connectors.sql.batches.lookups import Lookups
 from tests.connectors import sql_steps, test_sql_batches
-from tests.fakes.loads import Load
+from tests.fakes.loads import Load, same_with_and_without_batches
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -28,12 +29,12 @@ async def settings(database):
 
 @pytest.fixture
 def queries(monkeypatch):
-    """Record the number of values in each query."""
+    """Record the number of keys in each query."""
     sizes, run = [], Lookups._run
 
-    def counted(self, statement, values):
-        sizes.append(len(values))
-        return run(self, statement, values)
+    def counted(self, keys):
+        sizes.append(len(keys))
+        return run(self, keys)
 
     monkeypatch.setattr(Lookups, "_run", counted)
     return sizes
@@ -87,3 +88,24 @@ async def test_only_the_documents_with_bad_keys_fail(settings):
     statement = "SELECT sku FROM p WHERE id = :k AND id > 0"
     outcome = await look_up(settings, statement, inputs, '$properties.r.sku & ""', **fields)
     assert outcome.values == ["S1", "S2", "S3", "S5", ""]
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"output": {"into": "r"}},
+        {"output": {"into": "k"}, "match": "one"},
+        {"output": {"property": "r"}, "match": "all", "when": "k != 40"},
+    ],
+)
+async def test_batches_get_the_results_and_errors_of_single_documents(settings, fields):
+    rows = [{"k": k} for k in (*range(0, 400, 20), "x", 1, 1, None, "y", 2)] + [{}, "3", {"k": 4}]
+    step = {"id": "find", "type": "sql.lookup", "connection": "db", "statement": BY_ID}
+    step |= {"parameters": {"k": "$ = '3' ? 3 : k"}, "on_error": "continue"} | fields
+    outcome = await same_with_and_without_batches(
+        f"steps: {json.dumps([step])}",
+        {"db": ("sql", settings)},
+        *rows,
+        limits=Limits(batch_rows=5),
+    )
+    assert "'sku': 'S20'" in repr(outcome.documents[1])

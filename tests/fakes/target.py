@@ -5,11 +5,13 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
+from molecule.connectors.sql.batches.tables import converted_values
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document
@@ -231,7 +233,13 @@ class Upsert(SendOperation):
         return await super().perform(client, request, call)
 
     async def perform_rows(self, client, rows, call):
-        self._check(rows.values())
+        errors = {}
+        converted_values([[body] for body in rows.values()], self._check, errors)
+        if errors:  # Operations may list all of their bad rows, only the first, or none.
+            first = min(errors)
+            raise [refuse_rows(errors), refuse_rows({first: errors[first]}), errors[first]][
+                (len(rows) + first) % 3
+            ]
         for key, body in zip(call.row_keys.all(), rows.values(), strict=True):
             client.take(Request("target", body), replace(call, effect_key=key))
         return Reply()

@@ -3,16 +3,20 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches.lookups import Lookups
+from molecule.connectors.sql.batches.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import NO_TYPES
 from molecule.model.type_inheritance import TypeSource
@@ -82,6 +86,7 @@ class SqlLookup:
         self._match = config.text("match")
         self.outputs_one_list = not self._key and (self._each is not None or self._match == "all")
         """Whether a list in a test's `answers` is one result."""
+        self.looks_up_batches = self._each is None
         if self._key and not self._each:
             raise InvalidConfig("key: requires `each`; pass a single key in `parameters`")
 
@@ -123,6 +128,28 @@ class SqlLookup:
         values = self._values(request.body, lookups)
         types = NO_TYPES if self._key else lookups.types
         return Reply(values, lookups.summary, upcoming=tuple(upcoming), types=types)
+
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the request bodies of a batch of documents."""
+        keys = self._statement.values_of_batch(rows, context)
+        return keys and rows.with_columns({"keys": Column([[key] for key in keys.values()])})
+
+    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
+        """Return the result of each row, or raise an error with all rows that have none."""
+        lookups, keys = (
+            Lookups(client, self._statement, call),
+            [key for (key,) in rows.column("keys")],
+        )
+        matches, refused = await lookups.fetch_each(keys)
+
+        def values(index: int) -> tuple[Any, ...]:
+            result = self._result(keys[index], matches[index])
+            return () if result is None else (result,)
+
+        results = converted_values(range(len(keys)), values, refused)
+        if refused:
+            raise refuse_rows(refused)
+        return Reply(upcoming=tuple(results), types=lookups.types)
 
     def _values(self, body: Mapping[str, Any], lookups: Lookups) -> tuple[Any, ...]:
         results = [self._result(key, lookups.rows(key)) for key in body["keys"]]

@@ -94,9 +94,7 @@ class Statement:
 
     def within(self, before: str, after: str) -> "Statement":
         """Return the statement without its terminator, between two pieces of SQL."""
-        outer = copy.copy(self)
-        outer._parse(f"{before}{without_terminator(self.source)}\n{after}")  # noqa: SLF001
-        return outer
+        return self.rewritten(f"{before}{without_terminator(self.source)}\n{after}")
 
     def union(
         self, keys: Sequence[Mapping[str, Any]], column: str
@@ -107,9 +105,13 @@ class Statement:
             sql = without_terminator(self.substitute(f":k{index}_{{}}".format))
             branches.append(f"SELECT {index} AS {column}, q.* FROM (\n{sql}\n) q")  # noqa: S608 - the process's own statement
             values.update({f"k{index}_{name}": value for name, value in key.items()})
-        combined = copy.copy(self)
-        combined._parse("\nUNION ALL ".join(branches))  # noqa: SLF001
-        return combined, values
+        return self.rewritten("\nUNION ALL ".join(branches)), values
+
+    def rewritten(self, source: str) -> "Statement":
+        """Return a copy with other SQL."""
+        other = copy.copy(self)
+        other._parse(source)  # noqa: SLF001
+        return other
 
     def substitute(self, placeholder: Callable[[str], str]) -> str:
         """Return the SQL for a driver, with `placeholder(name)` for each placeholder."""

@@ -1,7 +1,8 @@
 """Decide how many consecutive documents an operation writes with one atomic request.
 
-The number adapts to the time that requests take. If a request fails, its documents are bisected
-until the failing one is sent alone, so `on_error` and `retry` treat it like any single document.
+The number adapts to the time that requests take. `rejected_rows.py` handles a failure that lists
+its bad rows. After any other, the documents are bisected until the failing one is sent alone, so
+`on_error` and `retry` treat it like any single document. Lookups of long lists work the same way.
 
 Invariant: documents are written in list order, and none is written after a failure that fails the
 step.
@@ -9,10 +10,10 @@ step.
 
 from typing import Final
 
-from molecule.component.batches.contract import NO_BATCHES, BatchOperation
+from molecule.component.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, BatchOperation
 from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import Request
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import windows
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
@@ -27,6 +28,8 @@ _ONCE_ROWS_MAX: Final = 500
 """The documents of one intent. An operator who abandons it gets a dead letter for each."""
 _PLAIN_ROWS_MAX: Final = 4_096
 """Documents outside batches may be large, and their size is not known."""
+_FIRST_LOOKUP_ROWS: Final = 64
+"""Each key is a query of its own, which may be slow."""
 _GROWTH: Final = 4
 _QUICK_US: Final = 400_000
 _SLOW_US: Final = 2_000_000
@@ -41,17 +44,30 @@ def is_supported(run: Run, node: StepNode) -> bool:
         return False
     if not getattr(node.component, "writes_batches", False) or node.undo or node.verify:
         return False
-    connection = run.process.connections.get(node.connection or "")
-    if node.guard.has_rate or (connection is not None and connection.gate.has_rate):
+    if _has_rate(run, node):
         return False
     if node.effect is Effect.ONCE and (node.effect_key is not None or run.facts.assume):
         return False
     return isinstance(node.component, BatchOperation) and not node.config.in_verify
 
 
+def _has_rate(run: Run, node: StepNode) -> bool:
+    connection = run.process.connections.get(node.connection or "")
+    return node.guard.has_rate or (connection is not None and connection.gate.has_rate)
+
+
+def _looks_up_batches(run: Run, node: StepNode) -> bool:
+    if not (run.facts.batches and getattr(node.component, "looks_up_batches", False)):
+        return False
+    is_plain = node.output.mode is OutputMode.INTO and node.when_empty is not WhenEmpty.FAIL
+    return is_plain and node.effect is Effect.PURE and not (node.undo or _has_rate(run, node))
+
+
 def batching_for(run: Run, sequence: Sequence, node: StepNode) -> Batching | None:
     """Return the initial state for a step that writes in batches, or None for any other."""
     documents = sequence.documents
+    if documents.has_batches and _looks_up_batches(run, node):
+        return Batching(_FIRST_LOOKUP_ROWS)
     if (len(documents) == 1 and not documents.has_batches) or not is_supported(run, node):
         return None
     # An intent names one document, so only the documents of a `Batch` can share it.
@@ -69,7 +85,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     if state.is_refused:
         return None
     if is_batch(first):
-        if _needs_documents(run, frame.sequence, first):
+        if error_catching.has_failed_siblings(frame.sequence):
             return None
         if first.value.count > limit:
             windows.replace_current(frame, first.value.divide(first, limit))
@@ -77,7 +93,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     elif frame.node.effect is Effect.ONCE:
         count = span = 1
     else:
-        count = span = _count_plain(run, frame, min(limit, _PLAIN_ROWS_MAX))
+        count = span = _count_plain(frame, min(limit, _PLAIN_ROWS_MAX))
     if count == 1:
         return None
     state.span = span
@@ -107,8 +123,14 @@ def describe(run: Run, frame: Effects) -> BatchWrite | None:
     if not documents:
         return None
     context = step_contexts.for_batch(run, sequence, node, documents[0])
+    is_shared = step_contexts.share_names(run, sequence, documents)
     return BatchWrite(
-        documents, context, _key_scope(run, node), step_contexts.key_suffix(run, sequence)
+        documents,
+        context,
+        _key_scope(run, node),
+        step_contexts.key_suffix(run, sequence),
+        frozenset(frame.batching.refused if frame.batching else ()),
+        None if is_shared else step_contexts.NameResolver(run, sequence).names,
     )
 
 
@@ -131,6 +153,8 @@ def on_written(frame: Effects, state: Batching, duration_us: int) -> None:
         state.size = max(count // 2, 2)
     elif duration_us < _QUICK_US:
         state.size = min(max(state.size, count * _GROWTH), BATCH_ROWS * 2)
+    if state.refused:
+        state.size = min(state.size, count * REFUSED_ROWS_MAX // (2 * len(state.refused)))
     state.since_failure += count
 
 
@@ -153,6 +177,7 @@ def on_failed(frame: Effects, state: Batching, failure: Failure) -> None:
     """Narrow down the documents of a request that will not be sent again."""
     count, row = count_documents(current(frame)), failure.row
     state.span = state.suspects = state.prefix = 0
+    state.refused = {}
     if failure.code == NO_BATCHES:
         state.is_refused = True
     elif failure.code in _SIZE_CODES:
@@ -178,25 +203,13 @@ def joined(documents: DocumentList) -> DocumentList:
     return DocumentList(result)
 
 
-def _count_plain(run: Run, frame: Effects, limit: int) -> int:
-    """Count the following documents that can share a request and a step context."""
+def _count_plain(frame: Effects, limit: int) -> int:
+    """Count the following documents that can share a request."""
     sequence = frame.sequence
     candidates = sequence.documents.items[frame.next : frame.next + limit]
-    if isinstance(step_contexts.caught_at(sequence), DocumentList):
-        return 1  # Each document has its own `$error`.
-    reads_parent, parent = run.process.definition.reads_parent, candidates[0].id.rpartition(".")[0]
     for count, document in enumerate(candidates):
-        if (
-            isinstance(document.value, Stored)
-            or (reads_parent and document.id.rpartition(".")[0] != parent)
-            or (sequence.parent and error_catching.has_failed_input(sequence, document))
+        if isinstance(document.value, Stored) or (
+            sequence.parent and error_catching.has_failed_input(sequence, document)
         ):
             return max(count, 1)
     return len(candidates)
-
-
-def _needs_documents(run: Run, sequence: Sequence, batch: Document) -> bool:
-    """Return whether the engine must look at each row of a batch before it is written."""
-    return error_catching.has_failed_siblings(sequence) or not step_contexts.share_names(
-        run, sequence, [batch]
-    )

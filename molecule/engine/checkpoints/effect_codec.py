@@ -66,6 +66,8 @@ def encode(
         tree["request"] = block(block_of(encode_request(frame.request)))
         if frame.request is not None and frame.request.types:
             tree["types"] = nest(frame.request.types)
+        if frame.batching is not None and frame.batching.refused:
+            tree["refused"] = [[at, one.to_dict()] for at, one in frame.batching.refused.items()]
         if frame.is_known_not_done:
             tree["known"] = True
     return tree
@@ -98,7 +100,8 @@ def restore(
     frame.removed = tree.get("batching", tree.get("removed", 0))
     if "batching" in tree:
         has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
-        frame.batching = Batching(span=int(has_intent))
+        refused = {at: failures.from_dict(one) for at, one in tree.get("refused", ())}
+        frame.batching = Batching(span=int(has_intent), refused=refused)
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = replace(request(tree["request"]), types=unnest(tree.get("types", "")))

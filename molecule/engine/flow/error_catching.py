@@ -92,6 +92,12 @@ def catch_document(run: Run, sequence: Sequence, document: Document, failure: Fa
     return True
 
 
+def catches_alone(sequence: Sequence, name: DocumentId, failure: Failure) -> bool:
+    """Return True if `catch_document` would divert this document, and no other with it."""
+    block = _per_document_catcher(sequence, Document(name, None), failure)
+    return block is not None and block.inputs.find(name) is not None
+
+
 def catch_all(
     run: Run, block: Try, failure: Failure, is_returned: Callable[[DocumentId], bool]
 ) -> None:

@@ -15,9 +15,9 @@ from functools import partial
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import TakenItems
-from molecule.component.contract import Request
+from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
-from molecule.engine.batches import progress, windows, writes
+from molecule.engine.batches import lookups, progress, windows, writes
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
@@ -30,6 +30,7 @@ from molecule.engine.operations import (
     file_path_conflicts,
     in_doubt,
     operation_progress,
+    rejected_rows,
     request_deadlines,
     retries,
     shared_effect_keys,
@@ -254,14 +255,14 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         run.wants_commit = True
     operation_progress.count_result(run, frame)
     if frame.batching is not None and frame.batching.span:
-        _on_batch_written(run, frame, frame.batching, event.duration_us)
+        _on_batch_written(run, frame, frame.batching, event)
         return
     if answered := event.reply.upcoming:
         for (item, _), result in zip(operation_progress.upcoming(frame), answered, strict=False):
             item.values, item.types = result, event.reply.types
     if event.has_earlier:
         operation_progress.drop_unbatched_values(frame)
-    if frame.batching is not None and run.load is not None:
+    if frame.batching is not None and run.load is not None and frame.node.effect is not Effect.PURE:
         run.load.written += 1
     if event.reply.failed_records and not frame.sequence.dropped:
         document = frame.sequence.documents[frame.next]
@@ -301,15 +302,52 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     _finish_with_values(run, frame, values, event.reply.types)
 
 
-def _on_batch_written(run: Run, frame: Effects, state: Batching, duration_us: int) -> None:
+def _on_batch_written(run: Run, frame: Effects, state: Batching, event: RequestPerformed) -> None:
     if frame.node.effect is Effect.ONCE:
         run.confirm(frame.key, "sent")
-    written = writes.current(frame)
-    writes.on_written(frame, state, duration_us)
-    is_unused = frame.sequence.dropped and run.failed_sequence is None
-    operation_progress.finish_document(frame, [] if is_unused else list(written))
+    writes.on_written(frame, state, event.duration_us)
+    _finish_batch(run, frame, state, event.reply)
+
+
+def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure) -> None:
+    """Send the request again without its refused rows, or else divide its documents."""
+    if failure.refused and is_batch(_current(frame)) and not run.has_store:
+        run.with_batches(frame.node, partial(_on_batch_failed, run, frame, state, failure))
+        return
+    frame.delays, frame.is_known_not_done = 0, False
+    refused = {**state.refused, **(failure.refused or {})}
+    if len(refused) > len(state.refused):
+        failure = replace(failure, row=rejected_rows.first_to_send_alone(run, frame, refused))
+        if failure.row is None:
+            state.refused = refused
+            send(run, frame)
+            return
+    writes.on_failed(frame, state, failure)
+    frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
+    proceed(run, frame)
+
+
+def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply) -> None:
+    outputs = list(writes.current(frame))
+    written = count_documents(outputs) - len(state.refused)
+    if frame.sequence.dropped and run.failed_sequence is None:
+        outputs = []
+    elif state.refused or reply.upcoming:
+        if is_batch(outputs[0]) and not run.has_store:
+            run.with_batches(frame.node, partial(_finish_batch, run, frame, state, reply))
+            return
+        rows = rejected_rows.load(run, frame)
+        if reply.upcoming:
+            rows = lookups.with_results(run, frame, rows, reply)
+        settled = rejected_rows.settle(run, frame, state, rows)
+        if settled is None:
+            operation_progress.record_in_timeline(run, frame)
+            frame.stage = Stage.IDLE
+            return
+        outputs = settled
+    operation_progress.finish_document(frame, outputs)
     if run.load is not None:
-        run.load.written += count_documents(written)
+        run.load.written += 0 if frame.node.effect is Effect.PURE else written
         inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
         progress.record_step(run, frame.node, inputs, frame.next, started_at_ms, done=frame.removed)
     proceed(run, frame)
@@ -357,10 +395,8 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
         in_doubt.count_failed_try(frame)
         delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
     if state is not None and delay_ms is None:
-        writes.on_failed(frame, state, failure)
-        frame.stage, frame.key, frame.request, frame.failed = Stage.IDLE, NO_KEY, None, earlier
-        frame.delays, frame.is_known_not_done = 0, False
-        proceed(run, frame)
+        frame.failed = earlier
+        _on_batch_failed(run, frame, state, failure)
         return
     if delay_ms is None or in_doubt.is_past_deadline(run, frame, again_ms=run.now_ms + delay_ms):
         operation_progress.count_result(run, frame)
@@ -454,7 +490,9 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
         case EffectOutcome.HAPPENED:
             operation_progress.count_result(run, frame)
             compensation.register_effect(run, frame, None)
-            if frame.sequence.dropped:
+            if frame.batching is not None and frame.batching.span:
+                _finish_batch(run, frame, frame.batching, Reply())
+            elif frame.sequence.dropped:
                 outputs = resume_points.late_outputs(run, frame, None, None)
                 operation_progress.finish_document(frame, outputs)
             else:

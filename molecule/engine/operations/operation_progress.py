@@ -31,7 +31,7 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
     frame.outputs.extend(outputs)
     state = frame.batching
     if state is not None and state.span:
-        frame.next, state.span = frame.next + state.span, 0
+        frame.next, state.span, state.refused = frame.next + state.span, 0, {}
     else:
         frame.next += 1
         if state is not None:

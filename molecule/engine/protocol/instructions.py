@@ -258,6 +258,8 @@ class BatchWrite:
     key_suffix: str
     refused: frozenset[int] = frozenset()
     """The indexes of the documents that are left out, because the target has refused them."""
+    names_of: Callable[[Document], Names] | None = None
+    """Returns a document's variables, if `$parent` or `$error` differs between the documents."""
 
 
 @dataclass(frozen=True, slots=True)

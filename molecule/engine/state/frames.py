@@ -178,6 +178,8 @@ class Batching:
     needs: int | None = None
     is_refused: bool = False
     """Whether the operation has asked for single documents."""
+    refused: dict[int, Failure] = field(default_factory=dict)
+    """The failures of the documents that the current request leaves out, by their index."""
 
 
 @dataclass(slots=True, eq=False)

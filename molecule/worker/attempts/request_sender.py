@@ -284,4 +284,4 @@ async def _perform(
     if not write.rows:
         return Reply()
     result = await component_calls.perform(item, client, call, write.rows)
-    return write.located(result) if isinstance(result, Failure) else result
+    return write.located(result) if isinstance(result, Failure) else write.spread(result)

@@ -6,11 +6,12 @@ from itertools import compress
 
 from molecule.component.batches.contract import refuse_batches, refuse_rows
 from molecule.component.batches.mapping import keys_and_errors
-from molecule.component.contract import RowKeys
+from molecule.component.contract import Reply, RowKeys
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite
-from molecule.model.document import Document, is_batch
+from molecule.expression.expression import data_error
+from molecule.model.document import is_batch
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -34,33 +35,50 @@ class PreparedWrite:
         row = indexes[row] if row is not None and row < len(indexes) else None
         return replace(failure, row=row, refused=refused or None)
 
+    def spread(self, reply: Reply) -> Reply:
+        """Return a reply whose results for these rows are at the indexes of their documents."""
+        if not reply.upcoming or isinstance(self.indexes, range):
+            return reply
+        results = dict(zip(self.indexes, reply.upcoming, strict=True))
+        return replace(reply, upcoming=tuple(map(results.get, range(self.indexes[-1] + 1))))
+
 
 def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWrite:
     """Prepare the write. Raises `StepError`, which lists the documents that are the cause."""
     first = write.documents[0]
     rows = store.load(first) if is_batch(first) else Rows.of_documents(write.documents)
-    context = context_for(write.context, rows.properties)
     indexes: Sequence[int] = range(len(rows))
     if write.refused:
         indexes = [index for index in indexes if index not in write.refused]
         rows = rows.take(indexes)
-    if step.when is not None and rows:
+    if not rows:
+        return PreparedWrite(rows, RowKeys(write.scope), indexes)
+    if step.output.into and not step.output.is_property and rows.columns is None:
+        for index, value in zip(indexes, rows.values(), strict=True):
+            if value is not None and not isinstance(value, dict):
+                raise data_error("the output needs an object", row=index)
+    by_column = None if write.names_of else _prepare_columns(step, write, rows, indexes)
+    return by_column or _prepare_each(step, write, rows, indexes)
+
+
+def _prepare_columns(
+    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int]
+) -> PreparedWrite | None:
+    """Prepare all rows at once, or return None if any may fail."""
+    context = context_for(write.context, rows.properties)
+    if step.when is not None:
         wanted = step.when.condition_over(rows, rows.properties, context.names)
         if wanted.errors:
-            raise refuse_rows({indexes[at]: error for at, error in wanted.errors.items()})
+            return None
         rows, indexes = rows.where(wanted.values), list(compress(indexes, wanted.values))
     prepared = step.component.prepare_rows(rows, context) if rows else rows
-    errors: dict[int, StepError] = {}
     if prepared is None:
-        prepared, errors = _prepare_each(step, write, rows.documents())
+        return None
     if step.effect_key is None or not rows:
-        keys = _generated_keys(write, rows)
-    else:
-        own_keys, key_errors = keys_and_errors(step.effect_key, rows, context.names)
-        keys, errors = RowKeys(write.scope, list(map(EffectKey, own_keys))), key_errors | errors
-    if errors:
-        raise refuse_rows({indexes[at]: error for at, error in errors.items()})
-    return PreparedWrite(prepared, keys, indexes)
+        return PreparedWrite(prepared, _generated_keys(write, rows), indexes)
+    names, errors = keys_and_errors(step.effect_key, rows, context.names)
+    keys = RowKeys(write.scope, list(map(EffectKey, names)))
+    return None if errors else PreparedWrite(prepared, keys, indexes)
 
 
 def _generated_keys(write: BatchWrite, rows: Rows) -> RowKeys:
@@ -76,21 +94,33 @@ def _key(write: BatchWrite, document_id: str) -> EffectKey:
 
 
 def _prepare_each(
-    step: StepNode, write: BatchWrite, documents: Sequence[Document]
-) -> tuple[Rows, dict[int, StepError]]:
-    requests, errors = [], {}
+    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int]
+) -> PreparedWrite:
+    requests, keys, errors = {}, [], {}
     context, properties = write.context, None
-    for index, document in enumerate(documents):
-        if document.properties != properties:
+    for index, document in zip(indexes, rows.documents(), strict=True):
+        if write.names_of is not None:
+            names = write.names_of(document)
+            context = context if names is context.names else replace(context, names=names)
+        elif document.properties != properties:
             properties = document.properties
             context = context_for(write.context, properties)
         try:
-            request = step.component.prepare(document, context)
+            if step.when is not None and not step.when.is_true(document, context.names):
+                continue
+            requests[index] = step.component.prepare(document, context)
+            own_key = step.effect_key.text(document, context.names) if step.effect_key else ""
         except StepError as error:
             errors[index] = error.with_traceback(None)
             continue
-        if isinstance(request.body, list):
+        if isinstance(requests[index].body, list):
             raise refuse_batches("each document is a list of rows already")
-        requests.append(request)
-    bodies, types = [one.body for one in requests], [one.types for one in requests]
-    return Rows(len(requests)).with_typed_values(bodies, types), errors
+        keys.append(EffectKey(own_key) or _key(write, document.id))
+    if errors:
+        raise refuse_rows(errors)
+    bodies, types = (
+        [one.body for one in requests.values()],
+        [one.types for one in requests.values()],
+    )
+    prepared = Rows(len(requests)).with_typed_values(bodies, types)
+    return PreparedWrite(prepared, RowKeys(write.scope, keys), list(requests))

@@ -1,6 +1,6 @@
-"""Run one query for many sets of parameters, as the branches of a `UNION ALL`.
+"""Run one query for many sets of parameters, as a lateral join or as branches of a `UNION ALL`.
 
-Each branch returns its own number, so only the database compares keys, with its own collations.
+Each row has its key's number, so only the database compares keys, with its own collations.
 
 Invariant: a key gets the rows that the query would return for that key alone.
 """
@@ -24,6 +24,7 @@ _Key = Mapping[str, Any]
 _Rows = list[dict[str, Any]]
 _NUMBER: Final = "molecule_key"
 _BRANCHES_MAX: Final = 100
+_JOINED_KEYS_MAX: Final = 4_000
 _PARAMETERS_MAX: Final = 2_000
 """SQL Server accepts 2,100."""
 _OPTIONAL_KEYS_MAX: Final = 10_000
@@ -43,7 +44,11 @@ class Lookups:
         self.types = NO_TYPES
         """The declared types of the rows' fields."""
         self._queries = self._row_count = 0
-        self._size_max = min(_BRANCHES_MAX, _PARAMETERS_MAX // (len(statement.placeholders) or 1))
+        self._branches_max = min(
+            _BRANCHES_MAX, _PARAMETERS_MAX // (len(statement.placeholders) or 1)
+        )
+        self._joins = client.dialect.can_join_keys(statement)
+        self._size_max = _JOINED_KEYS_MAX if self._joins else self._branches_max
 
     @property
     def summary(self) -> str:
@@ -59,7 +64,20 @@ class Lookups:
         distinct = {repr(key): key for key in required}
         required_count = len(distinct)
         distinct |= {repr(key): key for key in islice(optional, _OPTIONAL_KEYS_MAX)}
-        keys, rows_max = list(distinct.values()), self._client.rows_max
+        await self._fetch(list(distinct.values()), required_count)
+
+    async def fetch_each(self, keys: list[_Key]) -> tuple[list[_Rows], dict[int, StepError]]:
+        """Return the rows of each key, and the errors of the invalid keys by their index."""
+        names, errors = list(map(repr, keys)), dict[str, StepError]()
+        distinct = list(dict(zip(names, keys, strict=True)).values())
+        await self._fetch(distinct, len(distinct), errors)
+        invalid = {index: errors[name] for index, name in enumerate(names) if name in errors}
+        return list(map(self._rows.__getitem__, names)), invalid
+
+    async def _fetch(
+        self, keys: list[_Key], required_count: int, invalid: dict[str, StepError] | None = None
+    ) -> None:
+        rows_max, suspects_end = self._client.rows_max, 0
         budget_s, started_s, size = self._call.timeout_s * _TIME_SHARE, time.monotonic(), 1
         while (done := len(self._rows)) < len(keys):
             now_s, is_required = time.monotonic(), done < required_count
@@ -67,26 +85,37 @@ class Lookups:
                 return
             if self._row_count > rows_max + done:
                 raise too_many_rows(rows_max)
-            batch = _of_same_types(keys[done : done + max(min(size, self._size_max), 1)])
+            if done < suspects_end:
+                size = (suspects_end - done) // 2
+            batch = keys[done : done + max(min(size, self._size_max), 1)]
+            batch = batch if self._joins else _of_same_types(batch)
             try:
                 await (self._fetch_many(batch) if len(batch) > 1 else self._fetch_one(batch[0]))
             except StepError as error:
-                if len(batch) == 1 or error.error_class is ErrorClass.TRANSIENT_DEFINITE:
-                    if is_required:
-                        raise
+                is_data = error.error_class is ErrorClass.DATA
+                if is_data and len(batch) > 1:
+                    suspects_end = done + len(batch)
+                elif is_data and invalid is not None:
+                    invalid[repr(batch[0])], suspects_end = error, 0
+                    self._keep(batch[0], [])
+                elif len(batch) > 1 and error.error_class is not ErrorClass.TRANSIENT_DEFINITE:
+                    # The rows are too many, or the statement cannot be such a subquery.
+                    self._size_max = self._branches_max if self._joins else len(batch) // 2
+                    self._joins = False
+                elif is_required:
+                    raise
+                else:
                     return
-                # One key is invalid, or the statement cannot be a subquery.
-                size = self._size_max = len(batch) // 2
             else:
                 spent_s = max(time.monotonic() - now_s, budget_s / _GROWTH)
                 size = round(len(batch) * budget_s / spent_s)
 
     async def _fetch_one(self, key: _Key) -> None:
-        self._columns, rows = await self._run(self._statement, key)
+        self._columns, rows = await self._run([key])
         self._keep(key, rows)
 
     async def _fetch_many(self, keys: list[_Key]) -> None:
-        columns, rows = await self._run(*self._statement.union(keys, _NUMBER))
+        columns, rows = await self._run(keys)
         if columns[1:] != self._columns:  # A subquery can rename computed or repeated columns.
             self._size_max = 1
             return
@@ -103,18 +132,26 @@ class Lookups:
         self._rows[repr(key)] = rows
         self._row_count += len(rows)
 
-    async def _run(self, statement: Statement, values: _Key) -> tuple[list[str], _Rows]:
+    async def _run(self, keys: list[_Key]) -> tuple[list[str], _Rows]:
         dialect, rows_max = self._client.dialect, self._client.rows_max
         self._queries += 1
         async with self._client.read_only(self._call) as connection:
-            self._call.report_sent(size_bytes=sum(len(str(value)) for value in values.values()))
+            statement, values = self._statement, keys[0]
+            if len(keys) > 1 and self._joins:
+                statement, values = await dialect.join_keys(connection, statement, keys, _NUMBER)
+            elif len(keys) > 1:
+                statement, values = statement.union(keys, _NUMBER)
+            size_bytes = sum(len(str(value)) for key in keys for value in key.values())
+            self._call.report_sent(size_bytes=size_bytes)
             result = await dialect.run_statement(connection, statement, values, rows_max + 1)
             columns = list(map(str, result.keys())) if result.returns_rows else []
             rows = await read_typed_rows(connection, result, dialect, rows_max=rows_max)
         if rows is None:
             raise too_many_rows(rows_max)
         if rows:
-            self.types = {**rows.types, **self.types}
+            self.types = {
+                name: one for name, one in {**rows.types, **self.types}.items() if name != _NUMBER
+            }
         return columns, list(rows)
 
 

@@ -10,13 +10,14 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, islice
 from typing import Any, Final
 
-from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
+from molecule.component.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
 from molecule.connectors.sql.batches import row_statements, tables
 from molecule.connectors.sql.batches.row_statements import Attempts
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter, named_precision
 from molecule.connectors.sql.dialects.base import split_table_name
-from molecule.connectors.sql.dialects.value_conversion import modifiers
+from molecule.connectors.sql.dialects.mysql.statements import RepeatedStatement, query
+from molecule.connectors.sql.dialects.value_conversion import modifiers, statement_values
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
@@ -95,12 +96,15 @@ class MysqlWriter(TableWriter):
         from sqlalchemy import exc
 
         refused: Refusals = {}
+        repeated = RepeatedStatement(self.connection, await self.driver(), statement)
         for index, values in enumerate(await tables.computed(len(rows), rows.values)):
             try:
-                await self.dialect.run_statement(self.connection, statement, values)
-            except exc.DBAPIError as failure:
+                await repeated.run(statement_values(values, exact_fractions=True))
+            except (exc.DBAPIError, self.connection.dialect.loaded_dbapi.Error) as failure:
                 refused[index] = self._data_error(failure)
             except StepError as error:
+                if error.error_code == NO_BATCHES:
+                    raise
                 # The statement may have run with a misread value, which later rows would see.
                 refused[index] = error
                 break
@@ -129,29 +133,19 @@ class MysqlWriter(TableWriter):
 
     async def _run(self, rows: Iterable[Attempts], refused_max: int) -> Refusals:
         """Run each row's statements. A data error undoes only its own statement."""
-        import aiomysql
-
         driver, refused = await self.driver(), Refusals()
         for index, attempts in enumerate(rows):
             try:
                 for sql, values in attempts:
-                    if await self._query(driver, sql % tuple(map(driver.escape, values))):
+                    if await query(
+                        self.connection, driver, sql % tuple(map(driver.escape, values))
+                    ):
                         break
-            except aiomysql.Error as failure:
+            except self.connection.dialect.loaded_dbapi.Error as failure:
                 refused[index] = self._data_error(failure)
                 if len(refused) >= refused_max:
                     break
         return refused
-
-    async def _query(self, driver: Any, sql: str) -> int:
-        """Run a statement without SQLAlchemy's overhead, and return the number of matched rows."""
-        try:
-            return int(await driver.query(sql))
-        except BaseException as failure:
-            is_broken = driver.closed or not isinstance(failure, Exception)
-            if is_broken or self.dialect.is_read_only_error(failure):
-                await self.connection.invalidate()
-            raise
 
     def _data_error(self, failure: Exception) -> StepError:
         """Classify a failure that concerns only its row, and raise any other."""

@@ -16,7 +16,7 @@ ROW: Final = '"as sent"'
 _LOOP: Final = f"""
     #variable_conflict use_column
     DECLARE
-        "the cursor" refcursor := 'molecule rows'; {ROW} record;
+        "the cursor" refcursor := 'molecule rows'; {ROW} record; "its detail" text;
         "its index" integer := 0; "the errors" json[] := ARRAY[]::json[];
     BEGIN
         LOOP
@@ -32,8 +32,9 @@ _TRY: Final = f"""
     BEGIN
         {{}}
     EXCEPTION WHEN data_exception OR integrity_constraint_violation OR raise_exception THEN
+        GET STACKED DIAGNOSTICS "its detail" = PG_EXCEPTION_DETAIL;
         "the errors"[cardinality("the errors") + 1] :=
-            json_build_array("its index", SQLSTATE, SQLERRM);
+            json_build_array("its index", SQLSTATE, SQLERRM, "its detail");
         EXIT WHEN cardinality("the errors") >= {REFUSED_ROWS_MAX};
     END;
     "its index" := "its index" + 1;
@@ -43,9 +44,9 @@ _TRY: Final = f"""
 class RowError(Exception):
     """An error that a loop has caught, in the form of the driver's errors."""
 
-    def __init__(self, sqlstate: str, message: str) -> None:
+    def __init__(self, sqlstate: str, message: str, detail: str) -> None:
         super().__init__(message)
-        self.sqlstate = sqlstate
+        self.sqlstate, self.detail = sqlstate, detail
 
 
 async def run(driver: Any, query: str, parameters: Sequence[Any], body: str) -> None:
@@ -60,7 +61,7 @@ async def try_each(
     """Like `run`, but undo each row that fails on its data, and return the errors by row."""
     await run(driver, query, parameters, _TRY.format(body))
     ((errors,),) = await fetch(driver, "SELECT current_setting('molecule.errors')")
-    return {index: RowError(state, message) for index, state, message in orjson.loads(errors)}
+    return {index: RowError(*fields) for index, *fields in orjson.loads(errors)}
 
 
 async def fetch(driver: Any, sql: str, parameters: Sequence[Any] = ()) -> Any:

@@ -161,31 +161,33 @@ class PostgresqlWriter(TableWriter):
 
     async def find_refused_writes(
         self, rows: TableRows, match: Sequence[str], cause: StepError, /
-    ) -> Refusals:
+    ) -> Refusals | None:
         """Return the rows for which `write` fails."""
         # A row with an invalid value fails whatever the others do, so they need not be tried.
         indexes: Sequence[int] = await self._find_invalid(rows, cause) or range(rows.count)
         suspects = rows.take(indexes)
         traits = await self._prepare_planner(suspects, match)
         if not traits.can_loop:
-            return {}
+            return None
         refused = await self._try_each(*await self._write_loop(suspects, match, traits))
+        if not refused and suspects is not rows:
+            return None
         return {indexes[at]: error for at, error in refused.items()}
 
-    async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
+    async def find_refused_deletes(self, keys: TableRows, /) -> Refusals | None:
         """Return the keys for which `delete` fails."""
         match = list(keys.columns)
         if not (await self._prepare_planner(keys, match)).can_loop:
-            return {}
+            return None
         return await self._try_each(
             *Statements(self.table, self.columns, keys, match).delete_loop()
         )
 
-    async def find_refused_executions(self, statement: Statement, rows: Rows, /) -> Refusals:
+    async def find_refused_executions(self, statement: Statement, rows: Rows, /) -> Refusals | None:
         """Return the rows for which `execute` fails."""
         types, texts = await self._parameters(statement, rows)
         if not types:
-            return {}
+            return None
         sent = Statements("", types, texts)
         if _WITHOUT_RESULT.match(statement.source):
             body = without_terminator(statement.substitute(sent.casts.__getitem__))

@@ -31,8 +31,8 @@ building the statement blocks the event loop.
 class TableWriter:
     """Writes rows in an open transaction. For a process's own statement, `table` is empty.
 
-    The `find_` methods try each row in order, and their transaction is always rolled back. If they
-    return nothing, the engine finds the bad rows by dividing the batch.
+    The `find_` methods try each row in order. An empty result means that all rows are now written.
+    None means that the rows were not tried, so the engine must divide the batch.
     """
 
     dialect: Dialect
@@ -86,17 +86,19 @@ class TableWriter:
 
     async def find_refused_writes(
         self, _rows: TableRows, _match: Sequence[str], _cause: StepError, /
-    ) -> Refusals:
+    ) -> Refusals | None:
         """Return the rows for which `write` fails."""
-        return {}
+        return None
 
-    async def find_refused_deletes(self, _keys: TableRows, /) -> Refusals:
+    async def find_refused_deletes(self, _keys: TableRows, /) -> Refusals | None:
         """Return the keys for which `delete` fails."""
-        return {}
+        return None
 
-    async def find_refused_executions(self, _statement: Statement, _rows: Rows, /) -> Refusals:
+    async def find_refused_executions(
+        self, _statement: Statement, _rows: Rows, /
+    ) -> Refusals | None:
         """Return the rows for which `execute` fails."""
-        return {}
+        return None
 
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""

@@ -20,7 +20,6 @@ from molecule.connectors.sql.batches.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.statement import Statement
-from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -48,9 +47,9 @@ class BatchAction:
                 if new:
                     await self._apply(write, new)
         except StepError as cause:
-            if cause.error_code in _ROW_CODES and not refused_rows(cause):
-                await self._raise_refusals(client, rows, call, cause)
-            raise
+            if cause.error_code not in _ROW_CODES or refused_rows(cause):
+                raise
+            write = await self._try_each(client, rows, call, cause)
         return Reply(detail=write.detail())
 
     async def _apply(self, write: TableWrite, rows: Rows) -> None:
@@ -63,23 +62,22 @@ class BatchAction:
             await lock_rows(write, rows)
             await write.writer.write(fitted, write.match)
 
-    async def _raise_refusals(
+    async def _try_each(
         self, client: Sql, rows: Rows, call: CallContext, cause: StepError
-    ) -> None:
-        try:
-            async with batch_transaction(client, rows, call, self) as (write, new):
-                refused = await self._find_refused(write, new, cause) if new else {}
-                values = new.take(list(refused)).values() if refused else []
-                named = map(tables.with_column, refused.values(), values)
-                raise refuse_rows(dict(zip(refused, named, strict=True))) if refused else cause
-        except StepError as error:
-            is_search_failure = (
-                error.error_class is ErrorClass.DATA or error.error_code in _ROW_CODES
-            )
-            if refused_rows(error) or not is_search_failure:
-                raise
+    ) -> TableWrite:
+        """Write the rows strictly in order, or raise an error with all that are refused."""
+        async with batch_transaction(client, rows, call, self) as (write, new):
+            refused = await self._find_refused(write, new, cause) if new else {}
+            if refused is None:
+                raise cause
+            if refused:
+                named = map(tables.with_column, refused.values(), new.take(list(refused)).values())
+                raise refuse_rows(dict(zip(refused, named, strict=True)))
+        return write
 
-    async def _find_refused(self, write: TableWrite, rows: Rows, cause: StepError) -> Refusals:
+    async def _find_refused(
+        self, write: TableWrite, rows: Rows, cause: StepError
+    ) -> Refusals | None:
         if self.statement is not None:
             return await write.writer.find_refused_executions(self.statement, rows)
         fitted = await write.fit(rows)

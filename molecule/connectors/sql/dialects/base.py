@@ -138,6 +138,21 @@ class Dialect(ABC):
         If `limit` is given, the statement only reads, and rows beyond the limit are not needed.
         """
 
+    def can_join_keys(self, _statement: "Statement", /) -> bool:
+        """Return whether `join_keys` takes thousands of keys for this query."""
+        return False
+
+    async def join_keys(
+        self,
+        _connection: "AsyncConnection",
+        statement: "Statement",
+        keys: Sequence[Mapping[str, Any]],
+        column: str,
+        /,
+    ) -> "tuple[Statement, Mapping[str, Any]]":
+        """Return one query and its values for all keys. `column` holds the index of a row's key."""
+        return statement.union(keys, column)
+
     @abstractmethod
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]

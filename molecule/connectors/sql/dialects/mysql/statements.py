@@ -6,9 +6,10 @@ zone. The warning is the only sign of the parameter's type, so it is acted on.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.batches.contract import refuse_batches
 from molecule.connectors.sql.dialects import first_rows
 from molecule.connectors.sql.dialects.base import is_writing
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
@@ -29,20 +30,18 @@ async def run_statement(
     statement: Statement,
     values: Mapping[str, Any],
     limit: int | None,
+    on_utc: Callable[[set[str]], None] = lambda _: None,
 ) -> first_rows.Result:
     """Run a statement, and run it again in UTC if the server rejects a timestamp's zone.
 
     A timestamp cannot be converted in advance, because it may be meant for a string column.
+    `on_utc` receives the names of the converted parameters.
     """
     from sqlalchemy import exc
 
     driver: Any = (await connection.get_raw_connection()).driver_connection
     values = dict(values)
-    zoned = {
-        name
-        for name, value in values.items()
-        if isinstance(value, str) and _ZONED_TIMESTAMP.fullmatch(value)
-    }
+    zoned = _zoned(values)
     if zoned:
         await connection.exec_driver_sql(_SAVEPOINT)
     while True:
@@ -58,10 +57,7 @@ async def run_statement(
         else:
             if connection.invalidated or not driver.has_warnings:
                 return result
-            shown = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
-            misread = _misread(
-                values, [row["Message"] for row in shown if row["Code"] in _WRONG_VALUE]
-            )
+            misread = await _warned_about(connection, values)
             # A search such as `id = :text OR name = :text` is right despite its warning.
             if not (misread if is_writing(connection) else zoned & misread.keys()):
                 return result
@@ -70,7 +66,71 @@ async def run_statement(
             raise data_error(f"{name}: {misread[name]}", field=name)
         await connection.exec_driver_sql(f"ROLLBACK TO {_SAVEPOINT}")
         values |= {name: to_utc(values[name]) for name in zoned & misread.keys()}
+        on_utc(zoned & misread.keys())
         zoned -= misread.keys()
+
+
+class RepeatedStatement:
+    """Runs a write for many rows, and learns from the first ones which timestamps need UTC."""
+
+    def __init__(self, connection: "AsyncConnection", driver: Any, statement: Statement) -> None:
+        self._connection, self._driver, self._statement = connection, driver, statement
+        self._probed: set[str] = set()
+        self._in_utc: set[str] = set()
+
+    async def run(self, values: Mapping[str, Any]) -> None:
+        """Run the statement with one row's converted parameters."""
+        import aiomysql
+
+        zoned, driver = _zoned(values), self._driver
+        if not zoned <= self._probed:
+            await run_statement(
+                self._connection, self._statement, values, None, self._in_utc.update
+            )
+            self._probed |= zoned
+            return
+        sent = {**values, **{name: to_utc(values[name]) for name in zoned & self._in_utc}}
+        sql = self._statement.substitute(lambda name: driver.escape(sent[name]))
+        try:
+            await query(self._connection, driver, sql)
+        except aiomysql.Error as failure:
+            if (
+                not (zoned - self._in_utc)
+                & _misread(sent, [mysql_errors.error_message(failure)]).keys()
+            ):
+                raise
+            self._probed.clear()  # The earlier rows matched nothing, so they stored no timestamp.
+            await self.run(values)
+            return
+        misread = await _warned_about(self._connection, sent) if driver.has_warnings else {}
+        if (zoned - self._in_utc) & misread.keys():
+            raise refuse_batches("the server misreads only some time zones")
+        if misread:
+            raise data_error(f"{min(misread)}: {misread[min(misread)]}", field=min(misread))
+
+
+async def query(connection: "AsyncConnection", driver: Any, sql: str) -> int:
+    """Run a statement without SQLAlchemy's overhead, and return the number of matched rows."""
+    try:
+        return int(await driver.query(sql))
+    except BaseException as failure:
+        is_broken = driver.closed or not isinstance(failure, Exception)
+        if is_broken or mysql_errors.is_read_only(failure):
+            await connection.invalidate()
+        raise
+
+
+def _zoned(values: Mapping[str, Any]) -> set[str]:
+    return {
+        name
+        for name, value in values.items()
+        if isinstance(value, str) and _ZONED_TIMESTAMP.fullmatch(value)
+    }
+
+
+async def _warned_about(connection: "AsyncConnection", values: Mapping[str, Any]) -> dict[str, str]:
+    shown = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
+    return _misread(values, [row["Message"] for row in shown if row["Code"] in _WRONG_VALUE])
 
 
 def _misread(values: Mapping[str, Any], messages: list[str]) -> dict[str, str]:

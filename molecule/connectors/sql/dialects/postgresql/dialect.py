@@ -5,6 +5,7 @@ arrive exactly as documents hold them. Each transaction sets server-side timeout
 frozen or lost node are released automatically.
 """
 
+import re
 import ssl
 from collections.abc import Mapping, Sequence
 from functools import cache
@@ -53,6 +54,7 @@ _LIMITS: Final = """
         to_regclass(:effects) IS NOT NULL AS has_effects_table,
         current_setting('transaction_isolation') <> 'read committed' AS has_snapshot
 """
+_PATTERN_MATCH: Final = re.compile(r"~|\^@|\b(?:i?like|similar|starts_with)\b", re.IGNORECASE)
 _LOCK: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
     FROM unnest(CAST(:names AS text[])) AS name
@@ -67,6 +69,7 @@ _COMPLETION_UNKNOWN: Final = "40003"
 _BROKEN_CLASSES: Final = ("58", "XX")
 """Internal server failures, which may be reported after the commit was already written."""
 _DATA_CLASSES: Final = ("22", "23")
+_RAISED_STATE: Final = "P0001"
 _CREDENTIAL_CLASS: Final = "28"
 _READ_ONLY_STATE: Final = "25006"
 _UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no decoder for")
@@ -227,6 +230,22 @@ class Postgresql(ServerDialect):
         """Return the type that the server expects for each parameter."""
         return await postgresql_parameters.parameter_types(connection, self._types, statement)
 
+    def can_join_keys(self, statement: Statement, /) -> bool:
+        """Return False for a pattern match, which uses an index only if its pattern is constant."""
+        return not _PATTERN_MATCH.search(statement.source)
+
+    async def join_keys(
+        self,
+        connection: "AsyncConnection",
+        statement: Statement,
+        keys: Sequence[Mapping[str, Any]],
+        column: str,
+        /,
+    ) -> tuple[Statement, Mapping[str, Any]]:
+        """Return a query that is planned once and runs for each key, and its values."""
+        types = await self.parameter_types(connection, statement)
+        return postgresql_parameters.lateral_join(statement, types, keys, column)
+
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
@@ -266,6 +285,8 @@ class Postgresql(ServerDialect):
         message = " ".join(str(orig).split())
         message = message.split(">: ", 1)[-1]
         state = str(getattr(orig, "sqlstate", None) or "")
+        if orig is not None and state.startswith((*_DATA_CLASSES, _RAISED_STATE)):
+            message = _row_message(orig)
         if state.startswith(_DATA_CLASSES):
             code = "integrity" if state.startswith("23") else "value"
             return StepError(message, error_class=ErrorClass.DATA, error_code=code)
@@ -289,6 +310,15 @@ class Postgresql(ServerDialect):
         if _is_encoding_error(error_):
             return StepError(message, error_class=ErrorClass.DATA, error_code="value")
         return transient_error(message or type(orig).__name__, "unreachable", sent=committing)
+
+
+def _row_message(error: BaseException) -> str:
+    """Return the same message for a refused row, whichever way it was sent."""
+    message, detail = str(next(iter(error.args), "")), getattr(error, "detail", None)
+    # The whole row would include stored values that the process has never read.
+    if detail and not detail.startswith("Failing row"):
+        message += f" DETAIL: {detail}"
+    return " ".join(message.split()).split("'>: ", 1)[-1]
 
 
 async def _is_server_session(connection: Any) -> bool:

@@ -5,8 +5,10 @@ cast to that type, so it is parsed like a quoted literal in `psql`.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
+
+import orjson
 
 from molecule.connectors.sql.batches import postgresql_reads
 from molecule.connectors.sql.dialects import first_rows
@@ -92,6 +94,29 @@ async def call(
         arguments += [f'"{row["name"]}" => NULL' for row in catalog_rows if row["mode"] == "o"]
     statement = f"{'CALL' if is_procedure else 'SELECT * FROM'} {name}({', '.join(arguments)})"
     return await connection.execute(text(statement), texts)
+
+
+def lateral_join(
+    statement: Statement,
+    types: Mapping[str, PostgresqlType],
+    keys: Sequence[Mapping[str, Any]],
+    column: str,
+) -> tuple[Statement, dict[str, str]]:
+    """Return a query with the rows of each key and its index as `column`, and its values."""
+    arrays = {
+        name: orjson.dumps([parameter_text(name, key[name], type_) for key in keys]).decode()
+        for name, type_ in types.items()
+    }
+    aliases = {name: f'"molecule key {number}"' for number, name in enumerate(types)}
+    elements = (f"json_array_elements_text(CAST(:{name} AS json))" for name in types)
+    query = statement.substitute(lambda name: f"CAST({aliases[name]} AS {types[name].cast_target})")
+    # OFFSET keeps the plan, and with it the order of the rows, that a single key has.
+    sql = (
+        f'SELECT "its place" - 1 AS {column}, q.* FROM ROWS FROM ({", ".join(elements)}) '  # noqa: S608 - the process's own statement
+        f'WITH ORDINALITY AS "the keys"({", ".join(aliases.values())}, "its place"), '
+        f"LATERAL (SELECT * FROM (\n{without_terminator(query)}\n) q OFFSET 0) q"
+    )
+    return statement.rewritten(sql), arrays
 
 
 def quoted_name(name: str) -> str:
