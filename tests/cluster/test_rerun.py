@@ -81,6 +81,16 @@ async def test_a_failed_file_is_rerun_once_on_the_fixed_version(
 
     retry = await cluster.post(f"/api/v1/executions/{failed['id']}/retry", {})
     assert (await cluster.ended(retry.json()["execution"]))["state"] == "COMPLETED"
+
+    # The last records of the file are a batch.
+    assert (await cluster.read(f"executions/{failed['id']}/documents"))["total"] == 1001
+    edit = {"documents": {"1000": {"name": "last"}}, "repeat": True}
+    edited = await cluster.post(
+        f"/api/v1/executions/{retry.json()['execution']}/retry-edited", edit
+    )
+    await cluster.ended(execution := edited.json()["execution"])
+    documents = (await cluster.read(f"executions/{execution}/result"))["documents"]
+    assert [one["value"]["n"] for one in documents] == ["x", *["1"] * 999, "last"]
     await deploy(cluster, tmp_path, "name", trigger="off")
 
 
