@@ -57,6 +57,7 @@ nav:
       - reference/testing.md
       - Applications: applications/*
       - connectors.md
+      - connector-batches.md
       - connector-testing.md
       - connector-protocols.md
       - Complete examples: patterns/*

@@ -45,6 +45,7 @@ from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, 
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
+from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime import component_calls
@@ -155,9 +156,12 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
         approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
         rows = _ClusterRows(order.environment, services)
         keys = InMemoryCluster(EXECUTION_ID, order.environment, at_ms=at_ms, read_row=rows.read)
-        world = Surroundings(targets, approvers, keys, services.step_executor)
+        world = Surroundings(targets, approvers, keys, services.step_executor, LongLists)
+        execution = SimulatedExecution(
+            process, case, limits, world=world, batch_rows=limits.batch_rows
+        )
         try:
-            result = await SimulatedExecution(process, case, limits, world=world).run()
+            result = await execution.run()
         except (MissingAnswer, EndlessExecution, StepError) as error:
             raise InvalidInput(f"the dry run cannot continue: {error}") from None
         except Fenced:

@@ -23,6 +23,8 @@ from molecule.engine.checkpoints import positions
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.events import (
+    BatchesRan,
+    BatchOutcome,
     Committed,
     Event,
     OpenIntent,
@@ -60,10 +62,11 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.case_files import Case, Crash
 from molecule.rehearsal.mock_targets import RecordedEffect, Responses
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
+from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
 
-_Work = RunStep | PrepareRequests | PerformRequest | Commit
+_Work = RunStep | RunBatches | ContinueWithBatches | PrepareRequests | PerformRequest | Commit
 _SEED: Final = 7
 _ATTEMPTS_MAX: Final = 10_000
 _STEPS_MAX: Final = 1_000_000
@@ -97,6 +100,8 @@ class RunResult:
     responses: Responses
     steps: tuple[StepNote, ...] = ()
     caught_errors: int = 0
+    outputs: tuple[Document, ...] = ()
+    """The documents whose values are `documents`."""
 
 
 @dataclass(slots=True)
@@ -116,7 +121,10 @@ class _CommittedState:
 
 
 class SimulatedExecution:
-    """Runs one test case once; `crash` replaces the crash that the test case defines."""
+    """Runs one test case once; `crash` replaces the crash that the test case defines.
+
+    With `batch_rows`, lists are held in batches of that size, by the code that workers use.
+    """
 
     def __init__(
         self,
@@ -127,7 +135,17 @@ class SimulatedExecution:
         world: Surroundings,
         crash: Crash | None = None,
         observer: StepObserver | None = None,
+        batch_rows: int | None = None,
     ) -> None:
+        # On batches, such an operation sends no request that a mock could respond to.
+        mocks_list = any(
+            step.spec.per == "list" and world.targets.has_answers(step)
+            for step in process.definition.all_steps()
+        )
+        self._has_batches, self._lists_type = batch_rows is not None and not mocks_list, world.lists
+        if batch_rows is not None:
+            limits = limits.model_copy(update={"batch_rows": batch_rows})
+        self._uploads: list[SpilledBytes] = []
         self._observer = observer
         self._process, self._limits, self._crash = process, limits, crash
         self._began_ms = self._now_ms = case.at_ms
@@ -198,6 +216,7 @@ class SimulatedExecution:
             self._targets.responses,
             tuple(self._committed.steps),
             finish.caught_errors,
+            finish.documents,
         )
 
     def _lose_worker(self) -> Finish | None:
@@ -236,7 +255,22 @@ class SimulatedExecution:
         return self._began_ms + timeout_ms if timeout_ms else 0
 
     async def _attempt(self) -> Finish:
+        self._lists = self._lists_type(
+            self._keys,
+            self._keys.calls,
+            Spill(),
+            pin_ms=self._limits.document_pin_ms,
+            result_bytes_max=self._limits.document_bytes_max,
+            size=self._limits.batch_size,
+        )
+        try:
+            return await self._interpret()
+        finally:
+            self._lists.close()
+
+    async def _interpret(self) -> Finish:
         facts = ExecutionFacts(EXECUTION_ID, EXECUTION_ID, self._began_ms, _SEED, _SETTLE_MS)
+        facts = replace(facts, batches=self._has_batches, batches_writes=False)
         interpreter = Interpreter(self._process, facts, self._limits, self._observer)
         self._waiting.clear()
         self._timers.clear()
@@ -248,14 +282,19 @@ class SimulatedExecution:
                     case Finish():
                         self._commit(instruction)
                         self._targets.mark_committed(self._targets.uncommitted())
-                        return instruction
+                        await self._lists.store.upload(self._lists.pending(instruction))
+                        return replace(
+                            instruction,
+                            documents=await self._lists.documents(instruction.documents),
+                        )
                     case StartTimer():
                         due_ms = self._now_ms + instruction.delay_ms
                         heapq.heappush(self._timers, (due_ms, instruction.timer))
-                    case ReadParts() | RunBatches() | ContinueWithBatches():
+                    case ReadParts():
                         # Mocked responses are held in memory, so no document is ever stored.
                         invariant(False, "a test case cannot have stored documents")
                     case Commit():
+                        self._uploads = self._lists.pending(instruction)
                         self._covered[instruction.number] = self._targets.uncommitted()
                         self._waiting.append(instruction)
                     case _:
@@ -302,14 +341,41 @@ class SimulatedExecution:
                 return RequestsPrepared(instruction.call, self._now_ms, 0, requests)
             case PerformRequest():
                 return await self._perform(instruction)
+            case RunBatches() | ContinueWithBatches():
+                return await self._run_batches(instruction)
             case Commit():
+                await self._lists.store.upload(self._uploads)
                 self._commit(instruction)
                 self._targets.mark_committed(self._covered.pop(instruction.number))
                 return Committed(instruction.number, self._now_ms)
             case _:
                 assert_never(instruction)
 
-    def _reach_crash_point(self, point: str, item: RunStep | PerformRequest) -> None:
+    async def _run_batches(self, item: RunBatches | ContinueWithBatches) -> Event:
+        if isinstance(item, ContinueWithBatches) or item.step.spec.per.startswith("block"):
+            return BatchesRan(item.call, self._now_ms, 0, await self._lists.run(item))
+        self._reach_crash_point("before", item)
+        self._reach_crash_point("during", item)
+        outputs = await self._lists.run(item)
+        if item.step.kind == "operation" and not isinstance(outputs, Failure):
+            await self._record_list_effect(item, outputs)
+        self._reach_crash_point("after", item)
+        return BatchesRan(item.call, self._now_ms, 0, outputs, tuple(item.context.lines))
+
+    async def _record_list_effect(self, item: RunBatches, outcome: BatchOutcome) -> None:
+        """Record the request that an operation such as `diff` sends for a list in memory."""
+        failed = {row.document.id for row in outcome.failed}
+        rows = [row for row in await self._lists.documents(item.documents) if row.id not in failed]
+        if not rows:
+            return
+        joined = Document(rows[0].id, document_lists.pack_documents(rows))
+        prepare = PrepareRequests(item.call, item.step, (joined,), (item.context,))
+        (request,) = await self._local.prepare(prepare)
+        if not isinstance(request, Failure):
+            key = EffectKey(f"{EXECUTION_ID}/{item.step.path}/{joined.id}")
+            self._targets.mark_applied(PerformRequest(item.call, item.step, request, key, 0, 0))
+
+    def _reach_crash_point(self, point: str, item: RunStep | RunBatches | PerformRequest) -> None:
         """Record a possible crash point, and crash the first time the requested one is reached."""
         here = Crash(point, item.step.path)
         if point != "during" and not item.step.config.in_verify:

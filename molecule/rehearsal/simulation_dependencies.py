@@ -15,6 +15,8 @@ from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MockTargets, Responses
+from molecule.worker.batches.in_memory import InMemoryLists
+from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.runtime import component_calls
 
 EXECUTION_ID: Final = ExecutionId("rehearsal")
@@ -53,6 +55,7 @@ class Surroundings:
     approvers: MockApprovers
     cluster: InMemoryCluster
     local: LocalExecutor
+    lists: type[LongLists] = InMemoryLists
 
 
 def for_test_case(case: Case, environment: str, before: Responses) -> Surroundings:

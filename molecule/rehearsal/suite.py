@@ -5,6 +5,7 @@ If one process is selected, only its own files count, so a migration can be test
 """
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -30,6 +31,7 @@ from molecule.rehearsal.case_files import Case, Crash, display_name, read_cases,
 from molecule.rehearsal.mock_targets import MissingAnswer, Responses
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import InlineExecutor, LocalExecutor, for_test_case
+from molecule.rehearsal.small_batches import BATCH_ROWS, LengthCheck, ListTooLong, is_sequential
 
 _VERSION: Final = VersionId("rehearsed")
 _ENVIRONMENT: Final = "test"
@@ -159,12 +161,28 @@ class CaseRunner:
         self, crash: Crash | None, before: Responses = _NO_RESPONSES
     ) -> RunResult | str:
         """Run the test case once, and return its result or a message if it could not finish."""
-        world = replace(for_test_case(self.case, _ENVIRONMENT, before), local=self.local)
         process = self._process()
-        rehearsal = SimulatedExecution(process, self.case, self.limits, world=world, crash=crash)
+
+        async def run(batch_rows: int | None, observer: LengthCheck | None = None) -> RunResult:
+            world = replace(for_test_case(self.case, _ENVIRONMENT, before), local=self.local)
+            return await SimulatedExecution(
+                process,
+                self.case,
+                self.limits,
+                world=world,
+                crash=crash,
+                observer=observer,
+                batch_rows=batch_rows,
+            ).run()
+
         try:
             self._check_listener_schema(process)
-            return await rehearsal.run()
+            if not isinstance(self.local, InlineExecutor):
+                return await run(None)  # The executor's time limit does not cover batches.
+            if is_sequential(process.definition):
+                with suppress(ListTooLong):
+                    return await run(BATCH_ROWS, LengthCheck())
+            return await run(self.limits.batch_rows)
         except (MissingAnswer, EndlessExecution) as error:
             return str(error)
         except StepError as error:

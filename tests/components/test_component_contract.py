@@ -37,6 +37,11 @@ def test_example_of_a_step_gives_what_it_says(component: Component) -> None:
     contract.check_example(component, REGISTRY)
 
 
+@for_each(contract.check_batches)
+def test_example_gives_the_same_at_every_batch_size(component: Component) -> None:
+    contract.check_batches(component, REGISTRY)
+
+
 @for_each(contract.check_field_validation)
 def test_missing_unknown_and_invalid_fields_are_reported(component: Component) -> None:
     contract.check_field_validation(component, REGISTRY)

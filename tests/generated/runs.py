@@ -104,6 +104,7 @@ class _Replica(Replica):
 class _KeyedRun(_Run, KeyedExecution):
     def __init__(self, *arguments, **options):
         super().__init__(_Replica(), "e1", *arguments, **options)
+        self.replica.stored = self.documents.contents
 
     def facts(self):
         return replace(super().facts(), has_key_sets=True)

@@ -40,7 +40,10 @@ _TRANSIENT: Final = frozenset({ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIE
 
 def is_supported(run: Run, node: StepNode) -> bool:
     """Return whether an operation may write several documents with one request."""
-    if not run.facts.batches or node.output.mode is not OutputMode.KEEP:
+    if (
+        not (run.facts.batches and run.facts.batches_writes)
+        or node.output.mode is not OutputMode.KEEP
+    ):
         return False
     if not getattr(node.component, "writes_batches", False) or node.undo or node.verify:
         return False
@@ -57,7 +60,11 @@ def _has_rate(run: Run, node: StepNode) -> bool:
 
 
 def _looks_up_batches(run: Run, node: StepNode) -> bool:
-    if not (run.facts.batches and getattr(node.component, "looks_up_batches", False)):
+    if not (
+        run.facts.batches
+        and run.facts.batches_writes
+        and getattr(node.component, "looks_up_batches", False)
+    ):
         return False
     is_plain = node.output.mode is OutputMode.INTO and node.when_empty is not WhenEmpty.FAIL
     return is_plain and node.effect is Effect.PURE and not (node.undo or _has_rate(run, node))

@@ -96,6 +96,8 @@ class ExecutionFacts:
     """Whether all nodes can resume a block or a request whose input has batches."""
     has_key_sets: bool = False
     """Whether the cluster stores the claims of long lists and the records of reads."""
+    batches_writes: bool = True
+    """Whether a request may write several documents. A mocked target responds to each one."""
     keeps_failures: bool = False
     """Whether to report the document and the request with which a step fails."""
     keeps_resume_point: bool = False

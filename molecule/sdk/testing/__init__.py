@@ -4,6 +4,7 @@ The kit works with any test runner. A failed check raises `AssertionError`.
 """
 
 from molecule.sdk.testing.assertions import ContractViolations
+from molecule.sdk.testing.batch_sizes import check_batch_sizes
 from molecule.sdk.testing.builders import (
     Fence,
     installed_components,
@@ -36,6 +37,7 @@ __all__ = [
     "FieldStamper",
     "TriggerCrashed",
     "TriggerIdle",
+    "check_batch_sizes",
     "check_contract",
     "check_in_worker",
     "components_in",

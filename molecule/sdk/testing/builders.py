@@ -67,7 +67,7 @@ def make_step(
 
     `processes` holds the YAML of the processes that the step calls, by name.
     """
-    return _parse(steps_yaml(config), registry, processes or {}).steps[0]
+    return parse_definition(steps_yaml(config), registry, processes or {}).steps[0]
 
 
 def steps_yaml(config: str) -> str:
@@ -81,7 +81,7 @@ def steps_yaml(config: str) -> str:
 def make_trigger(config: str, registry: Registry | None = None) -> Trigger:
     """Parse the YAML of a trigger and return its instance."""
     body = f"trigger:\n{indented(config)}\nsteps: [{{id: a, type: stop}}]\n"
-    instance: Trigger = _parse(body, registry, {}).trigger.component
+    instance: Trigger = parse_definition(body, registry, {}).trigger.component
     return instance
 
 
@@ -178,7 +178,10 @@ def indented(config: str) -> str:
     return indent(dedent("\n".join(lines)), "    ")
 
 
-def _parse(body: str, registry: Registry | None, processes: Mapping[str, str]) -> ProcessDefinition:
+def parse_definition(
+    body: str, registry: Registry | None, processes: Mapping[str, str]
+) -> ProcessDefinition:
+    """Parse the YAML of a process, from after its name."""
     called = {f"processes/{name}.yaml": cleandoc(text).encode() for name, text in processes.items()}
     parsed = parse_process(
         f"molecule: 1\nprocess: p\n{body}".encode(),

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict
 from inspect import iscoroutinefunction
+from itertools import cycle, islice
 from typing import Any, Final
 
 from molecule.component import document_lists
@@ -28,6 +29,7 @@ from molecule.model.effect import Effect
 from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import Finding, StepError
 from molecule.sdk.testing.assertions import Problems, require
+from molecule.sdk.testing.batch_sizes import check_batch_sizes
 from molecule.sdk.testing.builders import (
     MissingSecret,
     installed_components,
@@ -40,6 +42,7 @@ from molecule.sdk.testing.builders import (
 
 _Output = tuple[str | None, Any]
 _SUMMARY_LENGTH_MAX: Final = 100
+_BATCHED_ROWS_MIN: Final = 9
 _INVALID_VALUES: Final = {
     FieldKind.EXPRESSION: "[1]",
     FieldKind.MAPPING: "[1]",
@@ -182,6 +185,16 @@ def check_example(component: Component, registry: Registry) -> None:
     )
 
 
+def check_batches(component: Component, registry: Registry) -> None:
+    """Check that a component that takes batches treats its example alike at every batch size."""
+    example = _example(component)
+    step = make_step(example.config, registry, example.processes)
+    flag = "writes_batches" if component.kind == "operation" else "takes_long_lists"
+    if example.given and (step.spec.by_row or getattr(step.component, flag, False)):
+        values = islice(cycle(example.given), max(len(example.given), _BATCHED_ROWS_MIN))
+        check_batch_sizes(example.config, list(values), registry, example.tables)
+
+
 def check_field_validation(component: Component, registry: Registry) -> None:
     """Check that the parser reports each missing, unknown or invalid field of a step."""
     spec = _spec(component)
@@ -252,7 +265,13 @@ def check_trigger(component: Component, registry: Registry) -> None:
     require(callable(trigger.run), "`run` must be a method")
 
 
-_STEP_CHECKS: Final = (check_spec, check_effect, check_example, check_field_validation)
+_STEP_CHECKS: Final = (
+    check_spec,
+    check_effect,
+    check_example,
+    check_batches,
+    check_field_validation,
+)
 CHECKS: Final[dict[Kind, tuple[Callable[[Component, Registry], None], ...]]] = {
     "step": _STEP_CHECKS,
     "operation": (*_STEP_CHECKS, check_errors_documented),

@@ -157,7 +157,7 @@ class LongLists:
         outputs = [
             replace(
                 output,
-                documents=await self._first(output.documents, document_samples.DOCUMENTS_MAX),
+                documents=await self.documents(output.documents, document_samples.DOCUMENTS_MAX),
             )
             for output in item.outputs
         ]
@@ -171,14 +171,15 @@ class LongLists:
             summary = long_results.summary(item.documents)
             return replace(item, documents=(summary,), summarized=item.document_count)
         if item.quoted:  # Secrets cannot be redacted from a batch.
-            return replace(item, documents=await self._first(item.documents, None))
+            return replace(item, documents=await self.documents(item.documents, None))
         parts = (one.value.parts[0] for one in item.documents if is_batch(one))
         await self.store.upload(self.store.pending(dict.fromkeys(parts)))
         return item
 
-    async def _first(
-        self, documents: Sequence[Document], count: int | None
+    async def documents(
+        self, documents: Sequence[Document], count: int | None = None
     ) -> tuple[Document, ...]:
+        """Return the documents that a list stands for, or the first `count` of them."""
         expanded = step_calls.expanded(documents, self.store)
         return await self._in_thread(lambda: tuple(islice(expanded, count)))
 
