@@ -58,6 +58,8 @@ if TYPE_CHECKING:
 
 PREFIX: Final = "/api/v1/"
 _PARAMETER: Final = re.compile(r"{\w+}")
+_EXPORT_S: Final = 600.0
+"""The gateway sorts up to a million rejected rows before it sends the first."""
 _SLOW_S: Final = 60.0
 """Extra timeout for a route that reads a whole repository, probes hosts or builds a file."""
 
@@ -121,7 +123,7 @@ GET_RESULT = Route("GET", "executions/{execution}/result")
 GET_TIMELINE: Route[TimelinePage] = Route("GET", "executions/{execution}/timeline")
 GET_PROGRESS: Route[ExecutionProgress] = Route("GET", "executions/{execution}/progress")
 EXPORT_REJECTED_ROWS = Route(
-    "GET", "executions/{execution}/rejected-rows", wait_s=_SLOW_S, is_download=True
+    "GET", "executions/{execution}/rejected-rows", wait_s=_EXPORT_S, is_download=True
 )
 EXPLAIN_EXECUTION: Route[Why] = Route("GET", "executions/{execution}/why")
 SEND_SIGNAL: Route[SignalKept] = Route("POST", "executions/{execution}/signals/{name}")

@@ -58,7 +58,7 @@ class FailedRecordList(Collection[FailedRecord]):
         return (record for block in self.blocks() for record in block)
 
     def __contains__(self, record: object) -> bool:
-        return record in iter(self)
+        return any(record == each for each in self)
 
 
 def in_blocks(records: Iterable[FailedRecord]) -> Iterable[RecordBlock]:

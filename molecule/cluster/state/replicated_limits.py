@@ -35,7 +35,8 @@ class Bounds:
     pending_executions_max: int = _limits.pending_executions_max
     pending_per_process_max: int = _limits.pending_per_process_max
     intents_open_per_execution_max: int = _limits.intents_open_per_execution_max
-    dead_letters_per_execution_max: int = _limits.dead_letters_per_execution_max
+    dead_letters_per_execution_max: int = 1_000
+    """Not the setting's default, because a claim without the value must replay as it always did."""
     timeline_rows_per_execution_max: int = _limits.timeline_rows_per_execution_max
     timeline_text_length_max: int = _limits.timeline_text_length_max
     late_words_told_max: int = _limits.stale_commands_recorded_max

@@ -9,7 +9,6 @@ as in the original execution.
 
 import hashlib
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Any, Final
 
 from molecule.access.grants import Resource
@@ -204,7 +203,7 @@ class DeadLetterActions:
             return original
         (document,) = payload.decode_documents(original)
         value = payload.decode_value(lossless_json.dumps(fields["document"]))
-        return payload.encode_documents([replace(document, value=value)])
+        return payload.encode_documents([document.with_value(value)])
 
     async def _fill_command(
         self,
