@@ -18,6 +18,7 @@ from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine
+from molecule.expression.field_usage import field_usage
 from molecule.expression.json_text import to_text
 from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
@@ -183,6 +184,12 @@ class Expressions:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "has_lists", any(name.endswith("[]") for name in self.items))
+
+    @property
+    def required_fields(self) -> tuple[str, ...]:
+        """The top-level fields that the expressions read without allowing for their absence."""
+        usages = (field_usage(item.source) for item in self.items.values())
+        return tuple(dict.fromkeys(name for usage in usages for name in usage.required))
 
     def values(self, document: Document, names: Names) -> dict[str, Any]:
         """Return the results by name, in source order, omitting those that are `NOTHING`."""

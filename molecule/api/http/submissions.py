@@ -110,7 +110,7 @@ def result_to_json(result: SubmitResult) -> dict[str, Any]:
     if result.caught_errors:
         body["caught_errors"] = result.caught_errors
     if result.result:
-        body["documents"] = orjson.Fragment(result.result)
+        body["documents"] = orjson.Fragment(payload.without_types(result.result))
     if result.error_code or result.error:
         body["error"] = {"code": result.error_code, "message": result.error}
     return body

@@ -1,10 +1,11 @@
 """The cluster clients and value types for queues, `collect` and `diff`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Reply
 from molecule.model.document import Document
+from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
 
@@ -17,6 +18,7 @@ class QueuedItem:
     value: Any
     key: str
     put_at_ms: int
+    types: FieldTypes = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +64,14 @@ class Queues(Protocol):
     """
 
     async def put_item(
-        self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
+        self,
+        queue: str,
+        value: str,
+        *,
+        key: str,
+        delay_ms: int,
+        effect_key: EffectKey,
+        types: FieldTypes = NO_TYPES,
     ) -> None:
         """Append a JSON-encoded value to a queue. It becomes available after `delay_ms`."""
         ...

@@ -12,9 +12,7 @@ from molecule.connectors.sql.batches import effect_ledger, target_table, writing
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import (
-    check_column_name,
-)
+from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
 from molecule.model.document import Document
@@ -87,6 +85,7 @@ class SqlInsert:
             for name in dict.fromkeys(config.texts("returning"))
         )
         self._source = RowSource(config, has_match=False)
+        self.mapped_fields = self._source.mapped_fields
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE

@@ -67,6 +67,7 @@ class SqlUpsert:
 
     def __init__(self, config: Config) -> None:
         self._source = RowSource(config)
+        self.mapped_fields = self._source.mapped_fields
         self._target = TargetTable.of(config, self._source.match)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once)

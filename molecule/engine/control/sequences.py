@@ -20,6 +20,7 @@ from molecule.engine.flow import (
     empty_lists,
     error_catching,
     in_doubt_branches,
+    missing_fields,
     step_contexts,
     step_outcomes,
     variable_access,
@@ -82,6 +83,8 @@ def advance(run: Run, sequence: Sequence) -> None:
     node = sequence.steps[sequence.index]
     if run.observer is not None:
         run.observer.step_started(node, sequence.documents, run.variables)
+    if mapped := getattr(node.component, "mapped_fields", ()):
+        run.warnings[node.path] = missing_fields.warning(mapped, sequence.documents, run.lists)
     if run.process.definition.retries_bodies:
         body_retries.before_step(sequence, node)
     if is_loose or (run.load is not None and sequence.documents.has_batches):

@@ -11,6 +11,7 @@ from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT
 from molecule.model.document import Document, Stored
 from molecule.model.encoding import payload
+from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"
@@ -22,14 +23,20 @@ def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) ->
     """Return the document with its parent as a property, if the process reads `$parent`."""
     if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
-    parent = step_contexts.names(run, sequence, document).parent
+    names = step_contexts.names(run, sequence, document)
+    parent = names.parent
     if parent is None or parent is NOT_KEPT or isinstance(parent, Stored):
         return document
     size_bytes = len(payload.encode_value(parent))
     run.parent_bytes += size_bytes * copies
     if run.parent_bytes - size_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
-    return replace(document, properties={**document.properties, _PROPERTY: parent})
+    types = (
+        {**document.types, _PROPERTY: nest(names.parent_types)}
+        if names.parent_types
+        else document.types
+    )
+    return replace(document, properties={**document.properties, _PROPERTY: parent}, types=types)
 
 
 def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
@@ -43,6 +50,7 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
             continue
         properties = dict(document.properties)
         parent_id = DocumentId(document.id.rpartition(".")[0])
-        run.parents.add(Document(parent_id, properties.pop(_PROPERTY)))
+        types = unnest(document.types.get(_PROPERTY, ""))
+        run.parents.add(Document(parent_id, properties.pop(_PROPERTY), types=types))
         restored.append(replace(document, properties=properties))
     return tuple(restored)

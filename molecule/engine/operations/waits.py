@@ -23,8 +23,9 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Effects, Local, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document
+from molecule.model.document import Document, nested_type
 from molecule.model.effect import ErrorClass
+from molecule.model.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -123,7 +124,8 @@ def resume(run: Run, frame: Paused) -> None:
         signal = run.take_signal(pending.awaited) if pending.awaited else None
         if signal is not None:
             run.progress.results += 1
-            _release(run, frame, place, _signal_values(frame, pending, signal))
+            types = unnest(nested_type(signal.result))
+            _release(run, frame, place, _signal_values(frame, pending, signal), types)
         elif 0 < pending.due_ms <= run.now_ms and not _needs_signal_check(run, pending):
             _on_due(run, frame, place)
         if frame.sequence.dropped or frame.sequence.inner is not frame:
@@ -247,7 +249,11 @@ def _signal_values(
 
 
 def _release(
-    run: Run, frame: Paused, place: int, values: tuple[object, ...] | Failure | None
+    run: Run,
+    frame: Paused,
+    place: int,
+    values: tuple[object, ...] | Failure | None,
+    types: FieldTypes = NO_TYPES,
 ) -> None:
     """Let a waiting document continue with the signal's values, or unchanged if there are none."""
     document = frame.sequence.documents[place]
@@ -255,7 +261,7 @@ def _release(
     if isinstance(values, Failure):
         outputs = values
     elif values is not None:
-        outputs = step_outcomes.with_values(run, frame.sequence, document, values)
+        outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
     if isinstance(outputs, Failure):
         frame.failed = outputs
         outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, outputs)

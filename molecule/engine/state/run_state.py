@@ -267,6 +267,8 @@ class Run:
         self._kept_failures: set[str] = set()
         self.progress = Progress()
         self.sequence, self.wants_commit = 0, False
+        self.warnings: dict[str, str] = {}
+        """The warning for the next timeline entry of each step, by its path."""
         self.note_count, self.dead_letter_count = 0, 0
         self.documents_failed = 0
         self.failure_share = FailureShare()
@@ -577,6 +579,8 @@ class Run:
         compensation = enclosing_compensation(sequence)
         if (node.config.in_verify or (is_late and compensation is None)) and not note.error:
             return
+        if warning := self.warnings.pop(node.path, ""):
+            note = replace(note, detail="\n".join(filter(None, (warning, note.detail))))
         if compensation is not None:
             prefix = f"{COMPENSATION_PREFIX}{compensation.current.value['step']}"
             note = replace(note, detail="\n".join(filter(None, (prefix, note.detail))))

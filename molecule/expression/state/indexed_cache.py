@@ -71,7 +71,7 @@ class IndexedCache:
         """Return the documents with this key, or all if `index` is None, oldest first."""
         entries = (self.log.entries[position] for position in self._positions(index, key))
         return [
-            Document(_NO_ID, entry.value, entry.media_type, entry.properties["own"])
+            Document(_NO_ID, entry.value, entry.media_type, entry.properties["own"], entry.types)
             for entry in entries
         ]
 
@@ -117,7 +117,7 @@ def new_entry(document: Document, keys: Mapping[str, Key | None]) -> Document:
     """Return the log entry that adds a document under its key in each index."""
     encoded = payload.encode_value([document.value, document.properties, keys], in_order=True)
     facts = {"keys": keys, "own": document.properties, "bytes": len(encoded) + _ENTRY_BYTES}
-    return Document(_NO_ID, document.value, document.media_type, facts)
+    return Document(_NO_ID, document.value, document.media_type, facts, document.types)
 
 
 def entry_bytes(entry: Document) -> int:

@@ -21,9 +21,7 @@ import orjson
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
-from molecule.model.field_types import (
-    NO_TYPES,
-)
+from molecule.model.field_types import NO_TYPES
 from molecule.model.naming.ids import Digest, DocumentId
 
 _TAGS = ("$bytes", "$map")
@@ -70,6 +68,16 @@ def decode_documents(payload: bytes) -> tuple[Document, ...]:
     except (KeyError, TypeError) as error:
         raise InvalidInput("the payload is not a valid encoding of documents") from error
     return tuple(documents)
+
+
+def without_types(payload: bytes) -> bytes:
+    """Return encoded documents as the API shows them."""
+    if b'"types":{' not in payload:
+        return payload
+    entries = lossless_json.loads_stored(payload)
+    for entry in entries:
+        entry.pop("types", None)
+    return lossless_json.dumps(entries)
 
 
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:

@@ -141,7 +141,7 @@ class DeadLetterQueries:
         )
         if edit is not None:
             view["edited_documents"] = lossless_json.loads_stored(
-                await self._payloads.read_row(edit)
+                payload.without_types(await self._payloads.read_row(edit))
             )
         return view
 
@@ -152,7 +152,7 @@ class DeadLetterQueries:
         if payload.stored_parts(content):
             summaries = [document.summarized() for document in payload.decode_documents(content)]
             content = payload.encode_documents(summaries)
-        documents: list[Any] = lossless_json.loads_stored(content) if content else []
+        documents: list[Any] = lossless_json.loads_stored(payload.without_types(content or b"[]"))
         for document in documents:
             document.pop(error_details.FIELD, None)
         return documents

@@ -10,6 +10,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import DocumentId
+from molecule.model.type_inheritance import inherited_types
 
 
 @operation(
@@ -73,13 +74,14 @@ class Dispatch:
         if not process:
             raise data_error("process: the template produced an empty name", field="process")
         value = self._input.value(document, context.names) if self._input else document.value
-        return Request(f"start {process}", {"process": process, "value": value})
+        types = inherited_types(document.value, document.types, value)
+        return Request(f"start {process}", {"process": process, "value": value}, types=types)
 
     async def perform(
         self, client: Dispatcher, request: Request, call: CallContext
     ) -> ExecutionStarted:
         """Start the execution, or return the one that a previous owner already started."""
-        inputs = [Document(DocumentId("0"), request.body["value"])]
+        inputs = [Document(DocumentId("0"), request.body["value"], types=request.types)]
         call.before_send()
         execution = await client.dispatch(
             request.body["process"],

@@ -97,7 +97,7 @@ class Collect:
         A document that was already collected by this step only passes through.
         """
         if document.properties.get(PROPERTY) == context.step:
-            return Request("go on with the list", {"value": document.value})
+            return Request("go on with the list", {"value": document.value}, types=document.types)
         names = context.names
         key = self._by.text(document, names)
         serialized = {
@@ -116,13 +116,14 @@ class Collect:
                 "is_last": self._until.is_true(document, names) if self._until else False,
                 "timeout_ms": self._timeout_ms,
             },
+            types=document.types,
         )
 
     async def perform(self, client: Collector, request: Request, call: CallContext) -> Reply:
         """Add the document to its list, unless a previous owner already did."""
         body = dict(request.body)
         if "value" in body:
-            return Reply((body["value"],), request.target)
+            return Reply((body["value"],), request.target, types=request.types)
         call.before_send()
         serialized = body.pop("document")
         document = Document(
@@ -130,6 +131,7 @@ class Collect:
             serialized["value"],
             serialized["media_type"],
             serialized["properties"],
+            request.types,
         )
         started_execution = await client.collect(
             CollectedDocument(document, **body), effect_key=call.effect_key

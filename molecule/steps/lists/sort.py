@@ -56,7 +56,8 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
         per="list",
         keeps=True,
         errors=(
-            "`data`: a sort key is a list or an object, or mixes numbers and strings without `as`."
+            "`data`, for that document: its key is a list or an object, or without `as`, it is a "
+            "string among numbers or a number among strings."
         ),
         example=Example(
             config="{type: sort, by: [priority, {by: at, order: descending}]}",

@@ -9,6 +9,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming import queue_names
+from molecule.model.type_inheritance import inherited_types
 from molecule.steps.state.table_put import canonical_json
 
 
@@ -84,12 +85,13 @@ class QueuePut:
                 "key": self._key.text(document, names) if self._key else "",
                 "delay_ms": self._delay_ms,
             },
+            types=inherited_types(document.value, document.types, value),
         )
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:
         """Enqueue the item, unless a previous owner already did."""
         call.before_send()
-        await client.put_item(**request.body, effect_key=call.effect_key)
+        await client.put_item(**request.body, effect_key=call.effect_key, types=request.types)
         return Reply((), request.target)
 
 

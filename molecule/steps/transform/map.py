@@ -10,6 +10,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.field_usage import field_usage
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.type_inheritance import inherited_types
@@ -50,6 +51,11 @@ class Map:
         self._whole = config.expression("to") if is_single_expression else None
         self._fields = None if is_single_expression else config.expressions("to")
         self._merge = config.boolean("merge")
+        self.mapped_fields = (
+            self._fields.required_fields
+            if self._fields
+            else field_usage(config.expression("to").source).required
+        )
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""

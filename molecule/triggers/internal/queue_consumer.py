@@ -77,7 +77,9 @@ class ItemTrigger(ABC):
     ) -> TriggerSubmission | None:
         key = f"queue/{context.environment}/{queue}/{item.serial}"
         properties = {TRIGGER_PROPERTY: self.facts(item)}
-        document = Document(DocumentId("0"), self.value(item), properties=properties)
+        document = Document(
+            DocumentId("0"), self.value(item), properties=properties, types=item.types
+        )
         try:
             stamp = context.stamper.stamp((document,), now_ms=context.now_ms())
         except StepError as error:

@@ -34,6 +34,7 @@ class InternalClients:
             order.token,
             order.sequence,
             environment=order.environment,
+            rules=order.rules,
         )
         self._cache = caches.for_environment(order.environment)
 

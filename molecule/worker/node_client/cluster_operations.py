@@ -16,8 +16,9 @@ from molecule.component.clients.queue_clients import CollectedDocument, TakenIte
 from molecule.component.contract import KeyAnswer, TableChange
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import key_sets, lossless_json, payload
+from molecule.model.encoding import key_sets, lossless_json, payload, queue_items
 from molecule.model.errors import LimitExceeded, StepError
+from molecule.model.field_types import NO_TYPES, FieldTypes, nest, shared_type, unnest
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target
@@ -47,7 +48,9 @@ class ClusterOperations:
         sequence: int,
         *,
         environment: str = "",
+        rules: int = queue_items.RULES,
     ) -> None:
+        self._rules = rules
         self._assignment = assignment
         self._execution = execution
         self.token = token
@@ -99,9 +102,18 @@ class ClusterOperations:
         return KeySetClient(self._apply, name)
 
     async def put_item(
-        self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
+        self,
+        queue: str,
+        value: str,
+        *,
+        key: str,
+        delay_ms: int,
+        effect_key: EffectKey,
+        types: FieldTypes = NO_TYPES,
     ) -> None:
         """Put a value into a queue."""
+        if self._rules >= queue_items.RULES:
+            value = queue_items.pack(value, types)
         command = c.Command(
             put_item=c.PutItem(queue=queue, value=value, key=key, delay_ms=delay_ms)
         )
@@ -148,8 +160,10 @@ class ClusterOperations:
         """Take the next items of a queue."""
         command = c.Command(take_items=c.TakeItems(queue=queue, count=count, tries=tries))
         answer = await self._apply(command, effect_key)
-        values = tuple(lossless_json.loads_stored(answer.value))
-        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER)
+        items = list(map(queue_items.unpack, lossless_json.loads_stored(answer.value)))
+        values = tuple(value for value, _ in items)
+        types = unnest(shared_type([nest(own) for _, own in items], values))
+        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER, types=types)
 
     async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
         """Add a document to the list that a `collect` step gathers across executions."""

@@ -30,7 +30,7 @@ from molecule.component.triggering import (
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import lossless_json, payload, trace_context
+from molecule.model.encoding import lossless_json, payload, queue_items, trace_context
 from molecule.model.errors import LimitExceeded, MoleculeError, Overlap, Overloaded, StorageFull
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest
@@ -268,10 +268,11 @@ class TriggerRunner(TriggerContext):
             group=queue_names.query_name(self.environment, queue), token=self.token
         )
         answer = await self._call_with_retry(w.FromWorker(group_get=request))
-        return [
-            QueuedItem(one.serial, lossless_json.loads_stored(one.value), one.key, one.put_at_ms)
-            for one in answer.group.items
-        ]
+        items = []
+        for one in answer.group.items:
+            value, types = queue_items.unpack(lossless_json.loads_stored(one.value))
+            items.append(QueuedItem(one.serial, value, one.key, one.put_at_ms, types))
+        return items
 
     async def set_aside(self, queue: str, item: int) -> None:
         """Move an item to the queue of failed items."""

@@ -1,0 +1,163 @@
+"""Every registered step keeps the types of the fields that it does not change."""
+
+import re
+from itertools import count
+
+import pytest
+
+from molecule.model.encoding.row_batches import Rows
+from tests.fakes.batched_execution import BatchedExecution
+from tests.fakes.executions import a_process, documents
+from tests.fakes.keyed_execution import KeyedExecution, Replica
+from tests.generated.cases import registry
+from tests.generated.runs import uses_cluster
+
+TYPES = {"amount": "numeric(50,2)", "at": "timestamptz(9)", "photo": "bytea"}
+ROWS = [
+    {"n": 1, "amount": "9.00", "at": "2026-03-01T10:00:00.123456789+00:00", "photo": "/9g="},
+    {"n": 2, "amount": "1" * 48 + ".50", "at": None, "photo": "AAE="},
+    {"n": 3, "amount": "100.00", "at": "2026-03-02T10:00:00+00:00"},
+]
+COPY = "{amount: amount, at: at, photo: photo}"
+BODY = f"[{{type: map, to: {COPY}}}]"
+PARENT = "{amount: $parent.amount, at: $parent.at, photo: $parent.photo}"
+PROCESSES = [
+    ["aggregate, by: {amount: amount}, max: {at: at}, first: {photo: photo}"],
+    ["aggregate, list: {rows: $}", "split, path: rows"],
+    ["assert, that: n > 0"],
+    [f"branch, paths: {{a: {BODY}}}"],
+    [
+        "cache.add, cache: c, indexes: {n: n}",
+        "map, to: {n: n}",
+        "cache.find, cache: c, index: n, key: n",
+        "cache.clear, cache: c",
+    ],
+    ["call, process: called"],
+    ["combine, size: 2", "split, path: $"],
+    [f"decision, if: n = 2, then: {BODY}"],
+    ["dedup, key: n, window: 1h"],
+    ["diff, by: n", "map, to: value"],
+    ["distinct, key: n"],
+    ["filter, if: n > 0"],
+    [f"foreach, steps: {BODY}"],
+    ["join, table: names, by: n, missing: keep, set: {name: name}"],
+    ["split, path: '[$, {\"n\": n}]'", f"join, others: $exists(amount), by: n, set: {COPY}"],
+    ["log, message: hello"],
+    ["lookup, table: names, by: n, missing: keep, set: {name: name}"],
+    ["map, to: {a: amount, b: at, c: photo}", "map, to: {amount: a, at: b, photo: c}"],
+    ["map, merge: true, to: {n: n + 1, amount: 'n > 0 ? amount : null'}"],
+    [f"map, to: {{inner: {COPY}}}", "map, to: inner"],
+    ["map, to: '$merge([$, {\"x\": 1}])'"],
+    ["message, value: {row: '${$}'}", "map, to: row"],
+    [f"parallel, paths: {{a: {BODY}, b: {BODY}}}, into: x", "map, to: x.a"],
+    ["queue.put, queue: q", "map, to: {n: n}", "queue.get, queue: q, max: 1"],
+    [f"repeat, until: 'true', max: 2, steps: {BODY}"],
+    ["return"],
+    [f"route, by: n, paths: {{all: {{if: n > 0, steps: {BODY}}}}}"],
+    ["running_total, of: n, into: total"],
+    ["script, code: 'return {**document, \"x\": 1}'"],
+    ["set, set: {p: amount}", "map, merge: true, to: {amount: $properties.p}"],
+    ["sort, by: [n]"],
+    ["split, path: '[1]'", f"map, to: {PARENT}"],
+    [
+        "sql.transform, statement: 'SELECT * RENAME (amount AS a) FROM documents'",
+        "map, merge: true, to: {amount: a}",
+    ],
+    ["table.put, table: t, key: n, value: 1", "table.get, table: t, key: n, output: {into: x}"],
+    [f"try, body: [{{type: raise, code: BAD}}], catch: [{{steps: {BODY}}}]"],
+    ["validate, schema: {}"],
+    ["wait, for: 1ms"],
+]
+EXEMPT = {
+    r"(data|xml|edi)\..*": "outputs text or bytes, or parses them",
+    "stop|raise": "outputs nothing",
+    r"notify|respond|site\.send|cache\.(get|put|remove)|table\.delete": "keeps its input",
+    r"variable\.set|guard|approval|await": "keeps its input",
+    "dispatch|collect": "continues in another execution",
+    r"target\..*": "exists only in tests",
+}
+
+
+class _Keyed(BatchedExecution, KeyedExecution):
+    def __init__(self, *arguments, **options):
+        super().__init__(Replica(), "e1", *arguments, **options)
+
+
+def run(steps, rows, batch_rows, **options):
+    def numbered(text):
+        numbers = count()
+        return re.sub(r"\{type:", lambda _: f"{{id: s{next(numbers)}, type:", text)
+
+    process = a_process(
+        numbered("steps:\n" + "".join(f"  - {{type: {step}}}\n" for step in steps)),
+        registry=registry(),
+        called={"called": "trigger: {type: called}\n" + numbered(f"steps: {BODY}")},
+        tables={"names": "k,name\n1,one\n"},
+    )
+    inputs = [one.with_value(one.value, TYPES) for one in documents(*rows)]
+    kind = _Keyed if uses_cluster(process) else BatchedExecution
+    execution = kind(process, inputs, batch_rows=batch_rows, **options)
+    finish = execution.run()
+    assert finish.state == "COMPLETED", finish.failure
+    return execution, finish.documents
+
+
+def test_every_step_without_a_connection_takes_part():
+    covered = {step.partition(",")[0] for steps in PROCESSES for step in steps}
+    names = {name for name, step in registry().steps.items() if not step.spec.connection}
+    assert not [name for name in names - covered if not re.fullmatch("|".join(EXEMPT), name)]
+
+
+@pytest.mark.parametrize("batch_rows", [1, 2, 100])
+@pytest.mark.parametrize("steps", PROCESSES, ids=lambda steps: steps[0].partition(",")[0])
+def test_unchanged_fields_keep_their_values_and_types(steps, batch_rows):
+    fields = Rows.of_documents(run(steps, ROWS, batch_rows)[1]).fields()
+    for name, declared in TYPES.items():
+        assert fields[name].values == [row.get(name) for row in ROWS]
+        assert fields[name].declared == declared
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+@pytest.mark.parametrize(
+    "step",
+    [
+        "map, to: {amount: $string(amount)}",
+        "map, merge: true, to: {amount: amount & ' EUR'}",
+        'script, code: \'return {"amount": "none"}\'',
+        "sql.transform, statement: \"SELECT if(n = 3, 'none', amount) AS amount FROM documents\"",
+    ],
+)
+def test_a_changed_field_loses_its_type(step, batch_rows):
+    assert "amount" not in Rows.of_documents(run([step], ROWS, batch_rows)[1]).types
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+def test_a_sum_of_decimals_is_a_decimal(batch_rows):
+    (total,) = run(["aggregate, sum: {total: amount}"], ROWS[::2], batch_rows)[1]
+    assert (total.value, total.types) == ({"total": "109.00"}, {"total": "numeric"})
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+@pytest.mark.parametrize(
+    "step",
+    [
+        "sort, by: [k]",
+        "distinct, key: k",
+        "join, table: names, by: k, missing: keep, set: {name: name}",
+        "sql.transform, columns: {k: BIGINT}, statement: FROM documents",
+    ],
+)
+def test_a_bad_key_is_rejected_alone(step, batch_rows):
+    rows = [{"k": {}}, {"k": 2}, {"k": 3}]
+    _, outputs = run([f"{step}, on_error: drop"], rows, batch_rows)
+    assert [one.value for one in outputs] == rows[1:]
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+def test_a_field_that_every_row_lacks_is_reported_with_the_nearest_header(batch_rows):
+    rows = [{"Unit Price": "1", "city": "Bonn"}] * 4 + [{"late": 1}]
+    step = "map, to: {price: $number(unit_price), late: late, note: 'note ?? 0'}"
+    execution, _ = run([step], rows, batch_rows)
+    assert [note.detail for note in execution.kept.notes] == [
+        "warning: no input document has the field `unit_price`; the nearest is `Unit Price`"
+    ]
