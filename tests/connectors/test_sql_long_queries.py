@@ -11,6 +11,7 @@ from molecule.cli.client.polling import poll_until
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
 from molecule.connectors.sql import query as module
+from molecule.connectors.sql.batches import postgresql_reads
 from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Batch, DocumentRef
@@ -112,6 +113,8 @@ async def test_every_postgresql_type_has_its_json_form(client):
         ("text", ["\v", "\\v", '"']),
         ("text", ["\x01\x1f\x7f", "\\\n"]),
         ("bigint", ["0", "-999999999999999", "9007199254740993"]),
+        ("text", ["\ufeffa", "", '"b"', "NULL", " c "]),
+        ("timestamp", ["-infinity", "2026-03-01"]),
         ("boolean", ["t", "f"]),
         ("numeric", ["0.00000000", "1e30", "-1e-30"]),
         ("float8", ["-0", "2", "0.1", "5e-324", "NaN"]),
@@ -122,7 +125,9 @@ async def test_every_postgresql_type_has_its_json_form(client):
         ("jsonb", ["null", '{"$bytes": "a\\n\\"", "n": 1.0}']),
     ],
 )
-async def test_copied_values_equal_fetched_ones(client, type_, texts):
+@pytest.mark.parametrize("arrow_from", [0, 10**9])
+async def test_copied_values_equal_fetched_ones(client, type_, texts, arrow_from, monkeypatch):
+    monkeypatch.setattr(postgresql_reads, "_ARROW_BYTES_MIN", arrow_from)
     values = {f"p{at}": text for at, text in enumerate([*texts, None])}
     rows = ", ".join(f"(CAST(:{name} AS text))" for name in values)
     sql = f"SELECT 1 AS v, 2 AS w, t::{type_} AS v FROM (VALUES {rows}) r(t) -- the end"

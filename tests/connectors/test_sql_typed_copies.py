@@ -29,8 +29,8 @@ BETWEEN = {
     "map": f"{{id: a, type: map, to: {{{', '.join(f'{name}: {name}' for name in COLUMNS)}}}}}",
     "lists": "{id: a, type: sort, by: [id]}, {id: b, type: distinct, key: id}",
     "script": "{id: a, type: script, code: return document}",
-    "combined": f"{{id: a, type: combine, format: parquet}}, {{id: b, type: file.write, {FILE}}}, "
-    + REREAD,
+    "combined": f"{{id: a, type: combine, format: parquet}}, {{id: b, type: file.write, {FILE}, "
+    "format: bytes}, " + REREAD,
     "written": f"{{id: a, type: combine}}, {{id: b, type: file.write, {FILE}, format: parquet}}, "
     + REREAD,
 }

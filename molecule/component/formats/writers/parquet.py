@@ -25,8 +25,7 @@ from molecule.model.encoding.row_batches import Rows
 
 _GROUP_ROWS_MAX: Final = 122_880
 _GROUP_BYTES_MAX: Final = 32 * 1024 * 1024
-_DICTIONARY_BYTES_MAX: Final = 256 * 1024
-"""A column with more distinct values than this holds gains little from a dictionary."""
+_SAMPLE_ROWS: Final = 4_096
 
 
 def write_parquet(
@@ -52,17 +51,31 @@ def _write(
         write(b"".join(pieces))
         pieces.clear()
 
+    groups = _row_groups(_tables(batches, columns, schema))
+    group = next(groups, None)
     with pq.ParquetWriter(
         CallbackFile(pieces.append),
         schema,
         store_schema=False,
         store_decimal_as_integer=True,
-        dictionary_pagesize_limit=_DICTIONARY_BYTES_MAX,
+        use_dictionary=_repetitive(group) if group else False,
     ) as writer:
-        for group in _row_groups(_tables(batches, columns, schema)):
+        while group is not None:
             writer.write_table(group.combine_chunks())
             flush()
+            group = next(groups, None)
     flush()
+
+
+def _repetitive(table: Any) -> list[str]:
+    """Return the columns whose first values repeat often enough to gain from a dictionary."""
+    sample = table.slice(0, _SAMPLE_ROWS)
+    return [
+        name
+        for name, cells in zip(sample.column_names, sample.columns, strict=True)
+        if not isinstance(cells.type, pa.BaseExtensionType)
+        and len(cells.unique()) < len(cells) * 3 // 4
+    ]
 
 
 def _row_groups(tables: Iterable[Any]) -> Iterator[Any]:

@@ -3,13 +3,11 @@
 Invariant: a conversion is exact, or it returns None.
 """
 
-import re
 from decimal import Decimal
 from typing import Any, Final
 
-import pyarrow as pa
-
 from molecule.component.sql_columns import json_text
+from molecule.model.encoding.arrow_arrays import characters, pa, pc
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.field_types import Family, parse
 
@@ -17,8 +15,7 @@ DECIMAL_DIGITS_USUAL: Final = 38
 """Most programs read no wider decimals."""
 DECIMAL_DIGITS_MAX: Final = 76
 _MICROSECOND_DIGITS: Final = 6
-_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789", b"0" * 9)
-_DECIMAL_SHAPE: Final = re.compile(rb'null|"-?(0*)(?:\.(0+))?"')
+_DECIMAL: Final = r"^-?[0-9]+(\.[0-9]+)?$"
 _NOT_FINITE: Final = ("NaN", "Infinity", "-Infinity")
 _SMALL_INTEGERS: Final = {
     **dict.fromkeys(("smallint", "int2"), pa.int16()),
@@ -62,13 +59,13 @@ def exact_array(column: Column, type_: Any) -> Any | None:
 
 def decimal_digits(column: Column) -> tuple[int, int] | None:
     """Return the most digits before and after the point, or None if a value is no decimal."""
-    content = _as_decimals(column).json.replace(b'"0.', b'".').replace(b'"-0.', b'".')
-    whole = fraction = 0
-    for shape in set(content[1:-1].translate(_DIGITS_AS_ZEROS).split(b",")):
-        if (match := _DECIMAL_SHAPE.fullmatch(shape)) is None:
-            return None
-        whole, fraction = max(whole, len(match[1] or "")), max(fraction, len(match[2] or ""))
-    return whole, fraction
+    texts = _texts(_as_decimals(column))
+    if pc.all(pc.match_substring_regex(texts, _DECIMAL)).as_py() is False:
+        return None
+    digits = pc.ascii_ltrim(texts, "-0")
+    fraction = pc.binary_length(pc.ascii_ltrim(digits, "0123456789"))
+    whole = pc.subtract(pc.binary_length(digits), fraction)
+    return pc.max(whole).as_py() or 0, (pc.max(fraction).as_py() or 1) - len(".")
 
 
 def _as_decimals(column: Column) -> Column:
@@ -82,11 +79,18 @@ def _as_decimals(column: Column) -> Column:
 
 def _converted(column: Column, type_: Any) -> Any | None:
     if pa.types.is_decimal(type_):
-        # Arrow's cast overflows without an error.
-        column = _as_decimals(column)
-        digits = decimal_digits(column)
-        fits = digits and digits[0] <= type_.precision - type_.scale and digits[1] <= type_.scale
-        return _texts(column).cast(type_) if fits else None
+        texts = _texts(_as_decimals(column))
+        # The cast checks the precision and scale, but takes exponents and can overflow unnoticed.
+        longest = pc.max(pc.binary_length(texts)).as_py() or 0
+        if longest + type_.scale > DECIMAL_DIGITS_USUAL or characters(texts).translate(
+            None, b"-.0123456789"
+        ):
+            whole, fraction = decimal_digits(column) or (DECIMAL_DIGITS_MAX + 1, 0)
+            if whole > type_.precision - type_.scale or fraction > type_.scale:
+                return None
+        return texts.cast(type_)
+    if column.is_arrow and column.kind is Kind.INTEGER and pa.types.is_integer(type_):
+        return column.array.cast(type_)
     if type_ == pa.json_():
         return pa.array([None if one is None else json_text(one) for one in column.values], type_)
     if type_ in (pa.string(), pa.uuid()) or pa.types.is_temporal(type_):
@@ -115,4 +119,4 @@ def _from_texts(column: Column, type_: Any) -> Any:
 
 
 def _texts(column: Column) -> Any:
-    return pa.array(column.values, pa.string())
+    return column.array if column.is_arrow else pa.array(column.values, pa.string())

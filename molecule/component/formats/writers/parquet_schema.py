@@ -65,7 +65,7 @@ def _add_kinds(kinds: set[str], column: Column) -> None:
     shared = {Kind.TEXT: "VARCHAR", Kind.INTEGER: "BIGINT"}.get(column.kind)
     if shared is None:
         kinds.update(sql_columns.types_of(column.values))
-    elif shared not in kinds and column.json.strip(b"[null, ]"):
+    elif shared not in kinds and column.values.count(None) < len(column.values):
         kinds.add(shared)
 
 

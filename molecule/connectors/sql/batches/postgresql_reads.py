@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.connectors.sql.batches import copy_text, postgresql_description
 from molecule.connectors.sql.batches.copy_text import CopiedColumn
-from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink
+from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, Page, ResultSink
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.statement import Statement
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
+_ARROW_BYTES_MIN: Final = 512 * 1024
+"""A shorter result is not worth loading the Arrow library for."""
 _COLUMN_TYPES: Final = """
     SELECT format_type(t.oid, modifier) AS declared, CASE
             WHEN typtype = 'e' THEN 'anyenum'
@@ -89,6 +91,14 @@ def _literal(text: str | None) -> str:
     return "E'" + text.replace("\\", "\\\\").replace("'", "''").replace("\0", r"\000") + "'"
 
 
+def _to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
+    if len(content) < _ARROW_BYTES_MIN:
+        return copy_text.to_page(content, layout)
+    from molecule.connectors.sql.batches import _copy_arrays
+
+    return _copy_arrays.to_page(content, layout)
+
+
 async def _copy(driver: Any, query: str, layout: Sequence[CopiedColumn], sink: ResultSink) -> None:
     aliases = [f"c{index}" for index in range(len(layout))]
     selected = (
@@ -102,7 +112,7 @@ async def _copy(driver: Any, query: str, layout: Sequence[CopiedColumn], sink: R
         nonlocal rows, size_bytes
         lines, end, rest = b"".join(chunks).rpartition(b"\n")
         chunks[:], rows, size_bytes = [rest], 0, len(rest)
-        await sink.add(partial(copy_text.to_page, lines + end, layout))
+        await sink.add(partial(_to_page, lines + end, layout))
 
     async def receive(chunk: bytes) -> None:
         """Collect a page. The driver stops reading until this returns."""
