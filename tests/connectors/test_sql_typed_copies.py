@@ -58,3 +58,11 @@ async def test_a_created_table_equals_its_source(server, tmp_path, between, coun
     outcome = await Load(steps, connections, limits=Limits(batch_rows=3)).outcome()
     assert not outcome.error
     assert await contents(server, "copied") == await contents(server, "original")
+
+
+async def test_an_array_of_bytes_survives_a_map(server):
+    await server.run("DROP TABLE IF EXISTS original, copied, molecule_effects")
+    await server.run(r"CREATE TABLE original AS SELECT 1 AS id, ARRAY['\xffd8'::bytea] AS photos")
+    steps = f"steps: [{READ}, {{id: a, type: map, to: {{id: id, photos: photos}}}}, {WRITE}]"
+    await Load(steps, {"db": ("sql", server.settings())}).outcome()
+    assert await contents(server, "copied") == await contents(server, "original")

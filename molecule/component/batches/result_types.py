@@ -98,8 +98,20 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
     return column
 
 
+def _typed_names(whole: Column) -> frozenset[str]:
+    """Return the fields with a type or with bytes. Sparse rows may have very many others."""
+    names = {
+        name for declared in set(whole.mixed or (whole.declared,)) for name in unnest(declared)
+    }
+    for value in whole.values:
+        if has_types(value, NO_TYPES):
+            names.update(name for name, cell in value.items() if type(cell) is bytes)
+    return frozenset(names)
+
+
 def _typed_fields(rows: Rows, wanted: frozenset[str] | None) -> dict[str, Column]:
-    if rows.whole is not None and wanted is not None:
+    if rows.whole is not None:
+        wanted = _typed_names(rows.whole) if wanted is None else wanted
         fields: Mapping[str, Column] = {name: rows.whole.field(name) for name in wanted}
     else:
         fields = rows.fields()

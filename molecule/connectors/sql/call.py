@@ -9,7 +9,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
-from molecule.connectors.sql.encoded_bytes import mark_bytes
+from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_row
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import parameter_values
 from molecule.connectors.sql.typed_rows import read_typed_rows
@@ -17,6 +17,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.type_inheritance import inherited_types
 
 _NAME_PARTS_MAX: Final = 2
 
@@ -104,6 +105,8 @@ class SqlCall:
                 message = "arguments: must return a list of values, such as `[id, name]`"
                 raise data_error(message, field="arguments")
             values = {str(position): value for position, value in enumerate(listed, 1)}
+            types = inherited_types(document.value, document.types, values)
+            values = dict(marked_row(values, types))
         return Request(f"call {self._routine}", values)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:

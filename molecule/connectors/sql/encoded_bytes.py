@@ -30,14 +30,14 @@ def mark_bytes(result: Any, source: Any) -> Any:
 
 def marked_row(row: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
     """Return a row in which the strings of binary fields are marked."""
-    if not any(map(is_binary, types.values())):
+    if not any(map(_holds_bytes, types.values())):
         return row
     return {name: _marked(value, types.get(name, "")) for name, value in row.items()}
 
 
 def marked_column(column: Column) -> Column:
     """Return a column in which the strings of a binary type are marked."""
-    if not any(map(is_binary, set(column.mixed or (column.declared,)))):
+    if not any(map(_holds_bytes, set(column.mixed or (column.declared,)))):
         return column
     return Column(list(map(_marked, column.values, column.value_types())))
 
@@ -56,7 +56,13 @@ def may_have_bytes(rows: Rows) -> bool:
     return any(one.kind is Kind.ANY and b'"$bytes"' in one.json for one in columns)
 
 
+def _holds_bytes(declared: str) -> bool:
+    return is_binary(declared.rstrip("[]"))
+
+
 def _marked(value: Any, declared: str) -> Any:
+    if type(value) is list and _holds_bytes(declared):
+        return [_marked(item, BINARY) for item in value]
     return EncodedBytes(value) if type(value) is str and is_binary(declared) else value
 
 

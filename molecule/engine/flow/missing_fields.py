@@ -7,8 +7,8 @@ from functools import lru_cache
 from itertools import islice
 from typing import Final
 
-from molecule.engine.lists.list_operations import Lists
 from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.list_operations import Lists
 from molecule.model.document import is_batch
 
 _CANDIDATES_MAX: Final = 500

@@ -105,6 +105,7 @@ class _KeyReader:
 
     def __init__(self, key: SortKey, source: LongList) -> None:
         self._key = key
+        self._example: Any
         self._kind, self._example = (key.kind, None) if key.kind else _usual_kind(key, source)
 
     def ascending(self, rows: Rows, names: Names) -> tuple[list[Any], dict[int, StepError]]:

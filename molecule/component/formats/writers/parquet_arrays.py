@@ -95,7 +95,7 @@ def _converted(column: Column, type_: Any) -> Any | None:
         return pa.array([None if one is None else json_text(one) for one in column.values], type_)
     if type_ in (pa.string(), pa.uuid()) or pa.types.is_temporal(type_):
         return _from_texts(column, type_) if column.kind is Kind.TEXT else None
-    values, classes = column.values, {int}
+    values, classes = column.values, set[type]({int})
     if type_ == pa.float64():
         values = [float(one) if one in _NOT_FINITE else one for one in values]
         classes = {int, float}
