@@ -6,8 +6,9 @@ from typing import Final, NamedTuple
 
 from molecule.expression.compiled import syntax
 from molecule.expression.compiled.generator import DECIMAL_ARGUMENTS
-from molecule.expression.compiled.syntax import DOCUMENT, Node, Object, Operation, Path
+from molecule.expression.compiled.syntax import DOCUMENT, Literal, Node, Object, Operation, Path
 from molecule.expression.compiled.values import Unsupported
+from molecule.expression.nothing import NOTHING
 
 _COMPUTING: Final = frozenset(
     {
@@ -29,6 +30,8 @@ class FieldUsage(NamedTuple):
     """The fields that the result may contain unchanged. None means any of them."""
     copied: Path | None = None
     """The path that is the whole expression, such as `customer.born` or `$parent.id`."""
+    alternatives: tuple[object, ...] = ()
+    """The literals and the computing operations that it may return instead of a field."""
 
 
 @lru_cache(maxsize=4096)
@@ -53,6 +56,7 @@ def field_usage(source: str) -> FieldUsage:
         tuple(read),
         None if "" in returned else frozenset(returned),
         tree if isinstance(tree, Path) else None,
+        tuple(_alternatives(tree)),
     )
 
 
@@ -61,6 +65,17 @@ def _field(node: Node) -> str:
         case Path(syntax.DOCUMENT, (str(name), *_)):
             return name
     return ""
+
+
+def _alternatives(node: Node) -> Iterator[object]:
+    match node:
+        case Literal(value) if value is not NOTHING:
+            yield value
+        case Operation(name) if name in _COMPUTING or name in DECIMAL_ARGUMENTS:
+            yield node
+        case Operation("?", (_, *operands)) | Operation("??" | "?:", (*operands,)):
+            for operand in operands:
+                yield from _alternatives(operand)
 
 
 def _returned(node: Node) -> Iterator[Path]:

@@ -15,7 +15,17 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import BINARY, NO_TYPES, FieldTypes, nest, unnest
+from molecule.model.field_types import (
+    BINARY,
+    NO_TYPES,
+    Family,
+    FieldTypes,
+    have_form,
+    is_binary,
+    nest,
+    parse,
+    unnest,
+)
 from molecule.model.type_inheritance import TypeSource, has_types
 
 
@@ -41,7 +51,7 @@ def result_type(
     expression: Expression, document: Document, result: Any, names: Names | None
 ) -> str:
     """Return the type of an expression's result for one document."""
-    _, returned, copied = field_usage(expression.source)
+    _, returned, copied, alternatives = field_usage(expression.source)
     value, types = document.value, document.types
     if copied is not None and copied.root == "parent" and names is not None:
         return _type_at(copied, names.parent, names.parent_types or NO_TYPES, result)
@@ -51,7 +61,11 @@ def result_type(
         value = {name: value[name] for name in returned if name in value}
     if not value or not has_types(value, types):
         return ""
-    return TypeSource(value, types).type_of(_only(returned), result)
+    declared = TypeSource(value, types).type_of(_only(returned), result)
+    # With `paid ?? "never"`, a later row may not fit a column that was created as a date.
+    family = parse(declared).family
+    is_kept = family in (Family.BINARY, Family.UNKNOWN) or have_form(family, alternatives)
+    return declared if is_kept else ""
 
 
 def _only(fields: frozenset[str] | None) -> str:
@@ -74,7 +88,7 @@ def _type_at(path: Path, value: Any, types: FieldTypes, result: Any) -> str:
 
 def typed_results(expression: Expression, rows: Rows, results: list[Any], names: Names) -> Column:
     """Return an expression's results for a batch, with the types that `result_type` gives."""
-    _, returned, copied = field_usage(expression.source)
+    _, returned, copied, _ = field_usage(expression.source)
     if copied is not None and copied.root == "parent" and results:
         declared = _type_at(copied, names.parent, names.parent_types or NO_TYPES, results[0])
         return Column(results, declared=declared)
@@ -84,7 +98,11 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
         return column
     if copied is not None and copied.root == DOCUMENT:
         source = next(iter(sources.values()))
-        if len(copied.steps) == 1 and source.mixed is None and not source.has_bytes:
+        if (
+            len(copied.steps) == 1
+            and source.mixed is None
+            and (is_binary(source.declared) or not source.has_bytes)
+        ):
             return Column(results, declared=source.declared)
     elif column.kind is not Kind.ANY and not any(
         one.kind is Kind.ANY or any(map(eq, one.values, results)) for one in sources.values()

@@ -2,16 +2,20 @@
 
 import re
 from itertools import count
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from molecule.model.encoding import payload
 from molecule.model.encoding.row_batches import Rows
+from tests.components.builders import a_context, a_step
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, documents
 from tests.fakes.keyed_execution import KeyedExecution, Replica
 from tests.generated.cases import registry
 from tests.generated.runs import uses_cluster
 
+pytestmark = pytest.mark.slow
 TYPES = {"amount": "numeric(50,2)", "at": "timestamptz(9)", "photo": "bytea"}
 ROWS = [
     {"n": 1, "amount": "9.00", "at": "2026-03-01T10:00:00.123456789+00:00", "photo": "/9g="},
@@ -122,6 +126,7 @@ def test_unchanged_fields_keep_their_values_and_types(steps, batch_rows):
     "step",
     [
         "map, to: {amount: $string(amount)}",
+        "map, to: {amount: \"amount ?? 'none'\"}",
         "map, merge: true, to: {amount: amount & ' EUR'}",
         'script, code: \'return {"amount": "none"}\'',
         "sql.transform, statement: \"SELECT if(n = 3, 'none', amount) AS amount FROM documents\"",
@@ -161,3 +166,20 @@ def test_a_field_that_every_row_lacks_is_reported_with_the_nearest_header(batch_
     assert [note.detail for note in execution.kept.notes] == [
         "warning: no input document has the field `unit_price`; the nearest is `Unit Price`"
     ]
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+def test_a_dead_letter_keeps_its_types(batch_rows):
+    execution, _ = run(["raise, when: n = 2, code: BAD, on_error: dead_letter"], ROWS, batch_rows)
+    (dead_letter,) = execution.kept.dead_letters
+    (stored,) = payload.decode_documents(payload.encode_documents([dead_letter.document]))
+    assert (stored.value, stored.types) == (ROWS[1], TYPES)
+
+
+async def test_a_dispatched_document_keeps_its_types_out_of_the_api():
+    step, client = a_step("{type: dispatch, process: other}").component, AsyncMock()
+    request = step.prepare(documents({})[0].with_value(ROWS[0], TYPES), a_context())
+    await step.perform(client, request, Mock())
+    content = client.dispatch.call_args.args[1]
+    assert payload.decode_documents(content)[0].types == TYPES
+    assert payload.without_types(content) == payload.encode_documents(documents(ROWS[0]))
