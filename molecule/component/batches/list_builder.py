@@ -42,8 +42,7 @@ class ListBuilder:
     Its methods compress data, so call them in a thread, and in only one at a time. They raise
     `StepError` once the call has ended.
 
-    `on_progress` receives the number of values so far and `share`. With `keeps_types`, even a short
-    list stays in batches if its columns have declared types, which documents would lose.
+    `on_progress` receives the number of values so far and `share`.
     """
 
     def __init__(
@@ -51,7 +50,6 @@ class ListBuilder:
         store: Callable[[Rows], Batch],
         on_progress: Callable[[int, float], None] = lambda *_: None,
         *,
-        keeps_types: bool = False,
         spill: Callable[[bytes], Spilled] = InMemory,
         size: BatchSize = DEFAULT_BATCH_SIZE,
     ) -> None:
@@ -60,7 +58,6 @@ class ListBuilder:
         self.spill = spill
         """Keeps temporary data, for a reader that must sort its values first."""
         self._on_progress = on_progress
-        self._keeps_types = keeps_types
         self._batches: list[Batch] = []
         self._parts: list[Rows] = []
         self._values: list[Any] = []
@@ -102,8 +99,7 @@ class ListBuilder:
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:
         """Return the values for the reply: as they were added if they are few, or else batches."""
-        is_typed = self._keeps_types and any(part.types for part in self._parts)
-        if not self._batches and not as_batches and not is_typed:
+        if not self._batches and not as_batches:
             if not self._parts and not any(self._value_types):
                 return tuple(self._values)
             rows = self._pending_rows()

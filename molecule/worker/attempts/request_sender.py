@@ -44,7 +44,7 @@ from molecule.worker.attempts.connection_gates import (
     SendGuard,
 )
 from molecule.worker.attempts.internal_clients import InternalClients
-from molecule.worker.batches.list_reading import ListReading, needs_types
+from molecule.worker.batches.list_reading import ListReading
 from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.monitoring.metrics import AttemptMetrics
@@ -263,7 +263,6 @@ class RequestSender:
             redactors,
             report,
             is_rolling=not item.step.timeout_ms,
-            keeps_types=needs_types(opened.process.definition, item.step.path),
         )
 
 

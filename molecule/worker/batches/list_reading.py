@@ -3,12 +3,10 @@
 import asyncio
 import time
 from collections.abc import Callable, Sequence
-from itertools import dropwhile
 from typing import Final
 
 from molecule.call_timeouts import RollingTimeouts
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.definition.process.model import ProcessDefinition
 from molecule.model.document import Batch
 from molecule.model.encoding.columns import Kind
 from molecule.model.encoding.row_batches import Rows
@@ -28,7 +26,6 @@ class ListReading:
         report: Callable[[int, float], None],
         *,
         is_rolling: bool,
-        keeps_types: bool = False,
     ) -> None:
         """Create the builder. `report` is called on the event loop, every few seconds."""
         loop, reported_s = asyncio.get_running_loop(), time.monotonic()
@@ -51,15 +48,7 @@ class ListReading:
                 reported_s = time.monotonic()
                 loop.call_soon_threadsafe(report, count, share)
 
-        self.builder = ListBuilder(
-            keep, on_progress, keeps_types=keeps_types, spill=store.spill.put, size=store.size
-        )
-
-
-def needs_types(process: ProcessDefinition, reader_path: str) -> bool:
-    """Return whether a step after the reader creates or extends a table."""
-    later = dropwhile(lambda step: step.path != reader_path, process.all_steps())
-    return any(getattr(step.component, "uses_declared_types", False) for step in later)
+        self.builder = ListBuilder(keep, on_progress, spill=store.spill.put, size=store.size)
 
 
 def _quotes(redactor: Redactor, rows: Rows) -> dict[str, str]:

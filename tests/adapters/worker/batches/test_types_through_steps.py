@@ -171,7 +171,7 @@ def test_a_field_that_every_row_lacks_is_reported_with_the_nearest_header(batch_
 @pytest.mark.parametrize("batch_rows", [1, 100])
 def test_a_dead_letter_keeps_its_types(batch_rows):
     execution, _ = run(["raise, when: n = 2, code: BAD, on_error: dead_letter"], ROWS, batch_rows)
-    (dead_letter,) = execution.kept.dead_letters
+    (dead_letter,) = execution.letters
     (stored,) = payload.decode_documents(payload.encode_documents([dead_letter.document]))
     assert (stored.value, stored.types) == (ROWS[1], TYPES)
 
