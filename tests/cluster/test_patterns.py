@@ -88,11 +88,11 @@ async def test_customers_become_the_same_on_both_sides_though_the_node_that_matc
 
 
 async def test_a_load_writes_each_row_once_though_its_node_dies(cluster: Cluster) -> None:
-    async with warehouse_load.external_systems(rows_each=40_000, bad_each=4) as systems:
+    async with warehouse_load.external_systems(rows_each=40_000, bad_each=2_000) as systems:
         await cluster.deployed(systems.files("warehouse"), "warehouse")
         log: list[str] = []
         await warehouse_load.run_scenario(cluster, systems, log.append, "warehouse")
-        assert log[-1] == "both checksums match 79,992 rows, each written once; 8 dead letters"
+        assert log[-1] == "all checksums match 76,000 rows, each written once; 4,000 dead letters"
     await cluster.conserved()
 
 

@@ -1,6 +1,7 @@
 """Warehouse load: a CSV file and a table go into PostgreSQL, and from there into a Parquet file."""
 
 import asyncio
+import json
 import secrets
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
@@ -19,7 +20,9 @@ from tests.patterns import folders
 PATTERN: Final = "warehouse-load"
 SERVERS: Final = ("postgresql",)
 _ROWS_EACH: Final = 1_000_000
-_BAD_EACH: Final = 50
+_BAD_EACH: Final = 50_000
+_WHOLESALE_PIECES: Final = 4
+_TABLES: Final = ("sales", "wholesale")
 _WITHIN_S: Final = 900
 _WAREHOUSE: Final = (
     """CREATE TABLE sales (
@@ -29,7 +32,13 @@ _WAREHOUSE: Final = (
     )""",
     """CREATE FUNCTION count_rewrite() RETURNS trigger LANGUAGE plpgsql
         AS 'BEGIN NEW.rewrites = OLD.rewrites + 1; RETURN NEW; END'""",
-    "CREATE TRIGGER rewritten BEFORE UPDATE ON sales FOR EACH ROW EXECUTE FUNCTION count_rewrite()",
+    "CREATE TABLE wholesale (LIKE sales INCLUDING ALL)",
+    "CREATE VIEW everything AS SELECT * FROM sales UNION ALL SELECT * FROM wholesale",
+    *(
+        f"CREATE TRIGGER again BEFORE UPDATE ON {name} "
+        "FOR EACH ROW EXECUTE FUNCTION count_rewrite()"
+        for name in _TABLES
+    ),
 )
 _SHOP: Final = """
     CREATE TABLE orders AS SELECT
@@ -74,7 +83,7 @@ class Warehouse:
         return number % gap == gap // 2
 
     async def fill(self) -> None:
-        """Create the file, the shop's orders and the empty warehouse table."""
+        """Create the file, the shop's orders and the empty warehouse tables."""
         await self.server.run("CREATE DATABASE shop", "CREATE DATABASE warehouse")
         await self.server.run(*_WAREHOUSE, database="warehouse")
         orders = _SHOP.format(rows=self.rows_each, gap=self.rows_each // self.bad_each)
@@ -95,12 +104,13 @@ class Warehouse:
                 price, quantity = ("n/a", quantity) if is_first_kind else (price, "0")
             yield f"{n},Zoë {n % 977},{quantity},{price},2026-01-{1 + n % 28:02}\n"
 
-    def expected(self) -> tuple[int, int, int]:
-        """Calculate the checksum of the good rows from the formulas that generated them."""
+    def expected(self, *tables: str) -> tuple[int, int, int]:
+        """Calculate the checksum of these tables from the formulas that generated the rows."""
         count = ids = cells = 0
         for n in range(2 * self.rows_each):
-            if not self.is_bad(n):
-                pieces, channel = 1 + n % 5, "store" if n < self.rows_each else "shop"
+            pieces, channel = 1 + n % 5, "store" if n < self.rows_each else "shop"
+            table = "wholesale" if channel == "store" and pieces >= _WHOLESALE_PIECES else "sales"
+            if table in tables and not self.is_bad(n):
                 texts = len(f"Zoë {n % 977}") + len(channel)
                 count, ids = count + 1, ids + n
                 cells += (n % 89 + 1) * (pieces + pieces * (n % 9973) + texts + 1 + n % 28)
@@ -148,6 +158,8 @@ async def _kill_halfway(cluster: Cluster, systems: Warehouse, execution: str, ro
 
         async def is_waiting() -> bool | None:
             (waits,) = await systems.value("SELECT count(*) FROM pg_locks WHERE NOT granted")
+            shown = await cluster.show(execution)
+            assert shown["state"] in ("PENDING", "ASSIGNED", "WAITING"), shown
             return bool(waits) or None
 
         await poll_until(is_waiting, what="the load to be half done", within_s=_WITHIN_S)
@@ -167,8 +179,8 @@ async def _rejected(cluster: Cluster, executions: Iterable[str], rows_each: int)
     """Return the ids of the dead letters' rows, from their positions in their sources."""
     found = []
     for source, execution in enumerate(executions):
-        page = await cluster.read("deadletters", execution=execution, limit="100", fresh="true")
-        positions = (int(one["document"].rpartition(".")[2]) for one in page["items"])
+        file = await cluster.get(f"/api/v1/executions/{execution}/rejected-rows", format="jsonl")
+        positions = (json.loads(line)["record_number"] - 1 for line in file.text.splitlines())
         found += [source * rows_each + position for position in positions]
     return sorted(found)
 
@@ -178,11 +190,11 @@ async def run_scenario(
 ) -> None:
     """Run both loads, killing the node of each, then export the table and check everything."""
     each, loads = systems.rows_each, []
-    log(f"the file and the shop's table have {each:,} rows each, {systems.bad_each} of them bad")
+    log(f"the file and the shop's table have {each:,} rows each, {systems.bad_each:,} of them bad")
     for first, process in ((0, "load-store-sales"), (each, "load-shop-sales")):
         loads.append(execution := await _submit(cluster, process, environment))
         lost = await _kill_halfway(cluster, systems, execution, first + each // 2 + 1)
-        (written,) = await systems.value("SELECT count(*) FROM sales")
+        (written,) = await systems.value("SELECT count(*) FROM everything")
         log(f"{process}: killed {lost} with {written:,} rows in the warehouse")
         ended = await _completed(cluster, execution)
         assert ended["attempts"] >= 2, "the load must have moved to another node"
@@ -190,11 +202,13 @@ async def run_scenario(
         await cluster.start(lost)
     await _completed(cluster, await _submit(cluster, "export-sales-table", environment))
     log("export-sales-table: wrote sales.parquet")
-    expected = await asyncio.to_thread(systems.expected)
-    assert await systems.value(_CHECKSUM.format("sales")) == expected, "the table is wrong"
+    for table in _TABLES:
+        expected = await asyncio.to_thread(systems.expected, table)
+        assert await systems.value(_CHECKSUM.format(table)) == expected, f"{table} is wrong"
+    expected = await asyncio.to_thread(systems.expected, *_TABLES)
     assert await asyncio.to_thread(systems.exported) == expected, "the Parquet file is wrong"
-    rewrites = await systems.value("SELECT sum(rewrites) FROM sales")
+    rewrites = await systems.value("SELECT sum(rewrites) FROM everything")
     assert rewrites == (0,), f"{rewrites[0]} rows were written twice"
     bad = list(filter(systems.is_bad, range(2 * each)))
     assert await _rejected(cluster, loads, each) == bad, "the dead letters must be the bad rows"
-    log(f"both checksums match {expected[0]:,} rows, each written once; {len(bad)} dead letters")
+    log(f"all checksums match {expected[0]:,} rows, each written once; {len(bad):,} dead letters")

@@ -8,7 +8,9 @@ steps:
   - id: read
     type: sql.query
     connection: warehouse
-    statement: SELECT id, channel, customer, pieces, total, day FROM sales
+    statement: >-
+      SELECT id, channel, customer, pieces, total, day FROM sales
+      UNION ALL SELECT id, channel, customer, pieces, total, day FROM wholesale
     timeout: 30m
   - {id: rows, type: combine, format: parquet, layout: {columns: {id: BIGINT, total: "DECIMAL(12,2)", day: DATE}}}
   - {id: write, type: file.write, connection: files, path: sales.parquet, format: bytes, timeout: 10m}

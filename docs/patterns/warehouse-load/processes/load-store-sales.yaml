@@ -3,7 +3,7 @@ process: load-store-sales
 description: Load the stores' nightly CSV file into the warehouse.
 owner: data@example.com
 trigger: {type: schedule, cron: "0 1 * * *", zone: UTC}
-options: {overlap: queue, timeout: 2h}
+options: {overlap: queue, timeout: 2h, max_failed: 10%}
 steps:
   - {id: read, type: file.read, connection: files, path: store-sales.csv, format: csv, timeout: 30m}
   - id: row
@@ -15,12 +15,25 @@ steps:
       pieces: quantity
       total: $round_half_up($mul(quantity, price), 2)
       day: day
-    on_error: dead_letter
-  - id: keep
-    type: sql.upsert
-    connection: warehouse
-    table: sales
-    match: [id]
-    exactly_once: true
-    timeout: 1m
-    on_error: dead_letter
+    on_error: fail_document
+  - id: route
+    type: decision
+    if: $number(pieces) >= 4
+    then:
+      - id: keep-wholesale
+        type: sql.upsert
+        connection: warehouse
+        table: wholesale
+        match: [id]
+        exactly_once: true
+        timeout: 1m
+        on_error: fail_document
+    else:
+      - id: keep
+        type: sql.upsert
+        connection: warehouse
+        table: sales
+        match: [id]
+        exactly_once: true
+        timeout: 1m
+        on_error: fail_document
