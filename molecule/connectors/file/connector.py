@@ -198,7 +198,7 @@ def not_a_file_error(name: str) -> StepError:
 
 def as_step_error(error: OSError, name: str) -> StepError:
     """Classify a file system error as a `StepError`."""
-    message = f"{name}: {error.strerror or error or 'timed out'}"
+    message = f"{name}: {error.strerror or str(error) or 'timed out'}"
     if isinstance(error, FileNotFoundError):
         return StepError(message, error_class=ErrorClass.PERMANENT, error_code="not_found")
     if isinstance(error, PermissionError | IsADirectoryError | NotADirectoryError):

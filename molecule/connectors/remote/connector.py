@@ -336,5 +336,5 @@ def _classify_error(error: OSError, name: str, *, is_sent: bool) -> StepError:
         return as_step_error(error, name)
     is_timeout = isinstance(error, TimeoutError)
     fallback = "timed out" if is_timeout else "connection lost"
-    message = f"{name}: {error.strerror or error or fallback}"
+    message = f"{name}: {error.strerror or str(error) or fallback}"
     return no_answer(message, "timed_out" if is_timeout else "unreachable", sent=is_sent)

@@ -114,6 +114,7 @@ class StepNode:
     when: Expression | None = None
     retry: RetryPolicy | None = None
     timeout_ms: int | None = None
+    has_default_timeout: bool = field(default=False, kw_only=True)
     on_error: OnError = OnError.FAIL
     effect: Effect = Effect.PURE
     """The effective class, after applying the `effect` override and `target_honours_key`."""

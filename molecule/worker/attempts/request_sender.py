@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final, Protocol
 
+from molecule.call_timeouts import RollingTimeouts
 from molecule.component.contract import CallContext, Reply, RowKeys
 from molecule.definition.process.model import OnError
 from molecule.engine.operations import retries
@@ -26,6 +27,7 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PlannedIntent
 from molecule.model import error_text
+from molecule.model.document import Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import CredentialUnavailable, MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
@@ -212,7 +214,7 @@ class RequestSender:
                 is_once=item.step.effect is Effect.ONCE,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,
-                rolling_timeouts=reading.timeouts if reading else None,
+                rolling_timeouts=reading.timeouts if reading else _upload_timeouts(item, opened),
                 upcoming=item.upcoming,
                 row_keys=write.keys if write else _single_key(item),
                 exchange_baseline=self._internal_clients.exchange_baseline,
@@ -262,13 +264,29 @@ class RequestSender:
             store,
             redactors,
             report,
-            is_rolling=not item.step.timeout_ms,
+            is_rolling=_may_extend_timeout(item, opened),
         )
 
 
 def reads_batches(item: PerformRequest) -> bool:
     """Return whether the request's operation gets a list builder, and may report progress."""
     return item.earlier is not None and getattr(item.step.component, "reads_batches", False)
+
+
+def _may_extend_timeout(item: PerformRequest, opened: OpenedProcess) -> bool:
+    """Return whether the timeout may start again whenever the call makes progress.
+
+    An intent or a concurrency slot promises the cluster that the call ends within one timeout.
+    """
+    step = item.step
+    has_slot = step.guard.at_once or opened.gate(step.connection).at_once
+    return step.has_default_timeout and step.effect is not Effect.ONCE and not has_slot
+
+
+def _upload_timeouts(item: PerformRequest, opened: OpenedProcess) -> RollingTimeouts | None:
+    body = item.request.body
+    is_stored = type(body) is dict and type(body.get("content")) is Stored
+    return RollingTimeouts() if is_stored and _may_extend_timeout(item, opened) else None
 
 
 def _single_key(item: PerformRequest) -> RowKeys | None:

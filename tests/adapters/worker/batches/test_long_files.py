@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from molecule.call_timeouts import RollingTimeouts
 from molecule.component.batches import external_sort
 from molecule.component.formats.writers import file_sink
 from tests.fakes.loads import Load, same_with_and_without_batches
@@ -106,3 +107,15 @@ async def test_a_file_that_cannot_be_written_names_the_fix(files, tmp_path, step
     assert outcome.state == "FAILED"
     assert message in outcome.error
     assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.usefixtures("small_parts")
+@pytest.mark.parametrize(
+    ("read", "write", "extended"),
+    [("", "", 2), (", timeout: 30s", "", 1), ("", ", timeout: 30s", 1), ("", ", effect: once", 1)],
+)
+async def test_progress_extends_only_a_default_timeout(files, monkeypatch, read, write, extended):
+    restarted = {}
+    monkeypatch.setattr(RollingTimeouts, "restart", lambda self: restarted.setdefault(self, True))
+    steps = f"steps: [{READ[:-1]}{read}}}, {combine('format: json')}, {WRITE[:-1]}{write}}}]"
+    assert ((await Load(steps, files).outcome()).state, len(restarted)) == ("COMPLETED", extended)

@@ -4,7 +4,7 @@ owner: bulk@example.com
 trigger: {type: manual}
 steps:
   - {id: read, type: file.read, connection: files, path: orders.csv, format: csv,
-     layout: {nulls: [""]}, timeout: 10m}
+     layout: {nulls: [""]}}
   - {id: wanted, type: filter, if: status != "cancelled"}
   - {id: row, type: map, to: {id: order_id, customer: customer_id, buyer: customer_name, city: city,
       country: $uppercase(country), status: status, pieces: quantity, price: unit_price,

@@ -5,7 +5,7 @@ trigger: {type: manual}
 steps:
   - {id: sides, type: split, path: '[{"side": "orders"}, {"side": "theirs"}]'}
   - {id: name, type: set, set: {side: side}}
-  - {id: read, type: file.read, connection: files, path: "${side}.csv", format: csv, timeout: 10m}
+  - {id: read, type: file.read, connection: files, path: "${side}.csv", format: csv}
   - {id: tag, type: map, to: {id: order_id, side: $properties.side, row: $}}
   - {id: pairs, type: aggregate, by: {id: id}, list: {sides: side, rows: row}}
   - {id: different, type: filter, if: '$count(sides) = 1 or rows[0] != rows[1]'}
