@@ -44,7 +44,8 @@ def packed(run: Run, listed: DocumentList) -> DocumentList:
     """Return the list with its ordinary documents and small batches in larger batches."""
     progress.of(run)
     kept = max(listed.packed - 1, 0)
-    result = DocumentList([*listed.items[:kept], *run.lists.collect(listed.items[kept:])])
+    batches = run.lists.writer().extend(listed.items[kept:]).finish(as_batches=True)
+    result = DocumentList([*listed.items[:kept], *batches])
     result.packed = len(result)
     return result
 
@@ -71,7 +72,7 @@ def replace_current(frame: Effects, parts: list[Document]) -> None:
 def _replace_remaining(frame: Effects, remaining: list[Document]) -> None:
     frame.removed += count_documents(frame.sequence.documents.items[: frame.next])
     frame.sequence.documents = DocumentList(remaining)
-    frame.next = 0
+    frame.next = frame.unchanged = 0
 
 
 def load_iterations(run: Run, block: Foreach) -> None:

@@ -26,20 +26,26 @@ def encode(
     frame: Effects,
     documents: Callable[[DocumentList], list[Any]],
     block: Callable[[Block], dict[str, Any]],
+    *,
+    shares_input: bool,
 ) -> dict[str, Any]:
     """Encode an operation's frame as JSON data for a checkpoint.
 
-    The callbacks `documents` and `block` encode a document list and a block of bytes.
+    The callbacks `documents` and `block` encode a document list and a block of bytes. With
+    `shares_input`, outputs that equal their inputs are not stored a second time.
     """
+    unchanged = min(frame.unchanged, frame.outputs.unencoded) if shares_input else 0
     tree: dict[str, Any] = {
         "next": frame.next,
-        "outputs": documents(frame.outputs),
+        "outputs": list(map(block, frame.outputs.blocks(unchanged))),
         "tries": frame.tries,
         "retries": frame.retries,
         "started": frame.started_at_ms,
         "spent": frame.duration_us,
         "executions": frame.started,
     }
+    if unchanged:
+        tree["unchanged"] = unchanged
     if frame.failed is not None:
         # Only the timeline reads this failure, and a response would enlarge every checkpoint.
         tree["failed"] = replace(frame.failed, response="").to_dict()
@@ -86,6 +92,8 @@ def restore(
     The callbacks `documents` and `request` decode a document list and a request.
     """
     frame = Effects(sequence, node, tree["next"], documents(tree["outputs"]))
+    frame.unchanged = tree.get("unchanged", 0)
+    frame.outputs.extend(sequence.documents.items[frame.next - frame.unchanged : frame.next])
     frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
     frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
     frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None

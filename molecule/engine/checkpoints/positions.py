@@ -72,7 +72,9 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     """Encode the execution's current position; `stored` lists blobs the cluster already has."""
     # Known limit: every checkpoint of a large file lists all its chunks.
     variables = VariableEncoder(run.variables) if run.variables is not None else None
-    writer = _FrameEncoder(stored, variables)
+    writer = _FrameEncoder(
+        stored, variables, shares_input=run.load is not None and run.facts.batches_in_blocks
+    )
     roots = [
         writer.sequence(root)
         for place, root in enumerate(run.roots)
@@ -266,7 +268,10 @@ def _parse(position: bytes) -> dict[str, Any]:
 class _FrameEncoder:
     """Encodes frames as the JSON data of one checkpoint, and collects the blobs it refers to."""
 
-    def __init__(self, stored: Collection[Digest], variables: VariableEncoder | None) -> None:
+    def __init__(
+        self, stored: Collection[Digest], variables: VariableEncoder | None, *, shares_input: bool
+    ) -> None:
+        self._shares_input = shares_input
         self._stored, self._variables = stored, variables
         self.blobs: dict[Digest, Blob] = {}
         self.names: dict[Digest, DocumentRef] = {}
@@ -298,7 +303,9 @@ class _FrameEncoder:
     def _inner(self, sequence: Sequence, inner: Inner) -> dict[str, Any]:
         match inner:
             case Effects():
-                return effect_codec.encode(inner, self.documents, self._block)
+                return effect_codec.encode(
+                    inner, self.documents, self._block, shares_input=self._shares_input
+                )
             case Batched():
                 return batch_codec.encode(inner, self.documents)
             case Local():

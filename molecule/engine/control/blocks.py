@@ -158,7 +158,7 @@ def start_iterations(run: Run, block: Foreach) -> None:
     while len(block.active) < block.at_once and block.next < block.items:
         number = block.next
         is_unloaded = block.inputs.has_batches and number not in block.loaded
-        is_loose = windows.is_loose(run, block.sequence, block.outputs)
+        is_loose = windows.is_loose(run, block.sequence, block.outputs, 1 if is_unloaded else 0)
         if (is_unloaded or is_loose) and not run.has_store:
             run.with_batches(block.node, partial(start_iterations, run, block))
             return

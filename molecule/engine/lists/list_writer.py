@@ -38,7 +38,7 @@ class ListWriter:
         self._parts: list[Rows] = []
         self._documents: list[Document] = []
         """The pending documents, which follow the pending `_parts`."""
-        self._count = self._bytes = 0
+        self._count = self._bytes = self._document_bytes = 0
         self._has_batches = False
 
     def extend(self, outputs: Iterable[Rows | Document]) -> "ListWriter":
@@ -63,9 +63,9 @@ class ListWriter:
                 self._add_rows(store, store.load(output))
         else:
             self._documents.append(output)
-            is_sampled = len(self._documents) % _SAMPLE_EVERY == 0
-            size = _estimated_bytes(Rows.of_values([output.value])) if is_sampled else 0
-            self._added(store, 1, size * _SAMPLE_EVERY)
+            if len(self._documents) % _SAMPLE_EVERY == 1:
+                self._document_bytes = _estimated_bytes(Rows.of_values([output.value]))
+            self._added(store, 1, self._document_bytes)
 
     def finish(self, *, as_batches: bool = False) -> list[Document]:
         """Return the list. Without `as_batches`, a short one consists of ordinary documents."""

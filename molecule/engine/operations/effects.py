@@ -130,8 +130,9 @@ def _has_loose_outputs(run: Run, frame: Effects) -> bool:
 
 def _next_window(run: Run, frame: Effects) -> None:
     """Pack the output so far, load the next documents if they are in a batch, and continue."""
-    if _has_loose_outputs(run, frame):
-        frame.outputs = windows.packed(run, frame.outputs)
+    # A window of large documents is full long before it is long.
+    if windows.is_loose(run, frame.sequence, frame.outputs, 0 if frame.batching else 1):
+        frame.outputs, frame.unchanged = windows.packed(run, frame.outputs), 0
     if is_batch(_current(frame)):
         windows.load_requests(run, frame)
     # Continuing here would nest one call for each window whose documents all bypass the step.

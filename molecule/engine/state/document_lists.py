@@ -230,9 +230,15 @@ class DocumentList:
         """Return the document with this id or its nearest ancestor in the list, or None."""
         return next((document for each in lineage(name) if (document := self.find(each))), None)
 
-    def blocks(self) -> list[Block]:
-        """Return the list as encoded blocks, reusing the full blocks encoded earlier."""
-        full = len(self.items) // BLOCK_DOCUMENTS * BLOCK_DOCUMENTS
+    @property
+    def unencoded(self) -> int:
+        """The number of last items that `blocks` has not returned yet."""
+        return len(self.items) - self._rest_until
+
+    def blocks(self, omitted: int = 0) -> list[Block]:
+        """Return the list as encoded blocks, without the last `omitted` of the unencoded items."""
+        stop = len(self.items) - omitted
+        full = stop // BLOCK_DOCUMENTS * BLOCK_DOCUMENTS
         while self._sealed_until < full:
             end = self._sealed_until + BLOCK_DOCUMENTS
             self._sealed += _encode_blocks(self.items[self._sealed_until : end])
@@ -240,26 +246,26 @@ class DocumentList:
             self._rest = []
             if end % (BLOCK_DOCUMENTS * _MERGED_BLOCKS) == 0:
                 self._join()
-        if self._rest_until != len(self.items):
-            self._encode_rest()
+        if self._rest_until != stop:
+            self._encode_rest(stop)
         return [*self._sealed, *self._rest]
 
-    def _encode_rest(self) -> None:
+    def _encode_rest(self, stop: int) -> None:
         """Encode the new documents, together with the small blocks before them.
 
         A stored block is encoded again only if it then doubles, so a checkpoint after every
         document does not take quadratic time.
         """
-        start, self._rest_until = self._rest_until, len(self.items)
+        start, self._rest_until = self._rest_until, stop
         while self._rest:
             last = self._rest[-1]
             if last.reference is not None and (
-                len(last.documents) > len(self.items) - start
+                len(last.documents) > stop - start
                 or last.reference.size_bytes > _REENCODED_BYTES_MAX
             ):
                 break
             start -= len(self._rest.pop().documents)
-        self._rest += _encode_blocks(self.items[start:])
+        self._rest += _encode_blocks(self.items[start:stop])
 
     def _join(self) -> None:
         """Merge the most recent encoded blocks into one, to keep checkpoints small.

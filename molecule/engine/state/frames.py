@@ -237,6 +237,8 @@ class Effects:
     """Set if a request may write several documents."""
     removed: int = 0
     """The number of finished documents that are no longer in the step's input."""
+    unchanged: int = 0
+    """The number of last outputs that are the inputs before `next`."""
 
 
 @dataclass(slots=True, eq=False)

@@ -34,7 +34,11 @@ def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -
     With `in_order`, keys keep their order. Use it when an execution will resume with these
     documents.
     """
-    return _encode(to_entries(documents), 0 if in_order else orjson.OPT_SORT_KEYS)
+    entries, option = to_entries(documents), 0 if in_order else orjson.OPT_SORT_KEYS
+    if len(entries) > 1 and isinstance(documents[-1].value, Batch):
+        # The documents before a batch rarely need the slow walk that tags it.
+        return b"[" + b",".join(_encode(entry, option) for entry in entries) + b"]"
+    return _encode(entries, option)
 
 
 def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
