@@ -23,7 +23,10 @@ def warning(mapped: tuple[str, ...], documents: DocumentList, lists: Lists) -> s
 
     A single document often lacks an optional field, so it counts only if it has a similar one.
     """
-    missing, seen = set(mapped), dict[str, None]()
+    missing, first = set(mapped), documents.items[0].value
+    if type(first) is dict and missing <= first.keys():
+        return ""
+    seen: dict[str, None] = {}
     for names in _field_names(documents, lists):
         missing.difference_update(names)
         if not missing:
