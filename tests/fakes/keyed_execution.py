@@ -37,6 +37,7 @@ class KeyedExecution(Execution):
         self._token = outcome.value
         # replaces the stream
         self._calls = ClusterOperations(self, self.name, self._token, execution.sequence)  # type: ignore[arg-type]
+        self._calls.environment = execution.environment
         return super()._started()
 
     async def put(self, content: bytes) -> c.DocumentRef:

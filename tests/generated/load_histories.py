@@ -139,7 +139,7 @@ class _Player:
         repeated = written & self._behind_position - {max(self._behind_position, default=0)}
         assert plan.tracking == "none" or not repeated, f"versions {repeated} came again"
         wanted = {v for n, v in self._current.items() if n != 3 or plan.shaping != "filter"}
-        if not self._refused:
+        if not self._refused and outcome.state == "COMPLETED":
             kept = {document.value["version"] for _, document, _ in self._dead_letters}
             missing = wanted - self._settled - kept
             assert not missing, f"versions {missing} are lost"
@@ -164,7 +164,12 @@ class _Player:
         plan, messages = self._plan, count()
         load.die_at(lambda _: next(messages) in crashes, before=True)
         outcome = await load.outcome()
-        assert self._refused or outcome.state == "COMPLETED", f"the load failed: {outcome.error}"
+        # A retry cannot tell which changes it has inserted if the source has changed again.
+        is_refused = load.origin and load.node.ended.error_code == "source_changed"
+        may_fail = self._refused or (
+            is_refused and (plan.tracking, plan.write) == ("diff", "keyed insert")
+        )
+        assert may_fail or outcome.state == "COMPLETED", f"the load failed: {outcome.error}"
         rows = self._database.execute("DELETE FROM target RETURNING *").fetchall()
         earlier = self._by_origin[load.origin or load.name]
         for row in rows:

@@ -254,8 +254,9 @@ def _can_fail_individually(block: Try, document: Document, failure: Failure) -> 
     continue.
     """
     if stops_failure(block, failure) and block.stage == BODY:
-        others = block.inputs.count - len(block.lost) - len(block.caught)
-        if others <= 1:
+        remaining = block.inputs.count - len(block.lost) - len(block.caught)
+        # If another piece of the document's input has failed, a different input remains.
+        if remaining < 1 or (remaining == 1 and block.caught.find_ancestor(document.id) is None):
             return False  # nothing more needs to start inside the body
     if catch_for(block, failure) is not None or block.node.on_error is not OnError.FAIL:
         return True

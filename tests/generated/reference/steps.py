@@ -4,6 +4,7 @@ import base64
 import hashlib
 import zlib
 from collections import Counter
+from dataclasses import replace
 
 from tests.generated.reference.expressions import (
     ABSENT,
@@ -193,7 +194,8 @@ def _running_total(step, rows, context):
 
 def _join(step, rows, context):
     if "table" in step:
-        return [joined for row in rows for joined in _with_name(step, row, row["k"])]
+        joined = [one for row in rows for one in _with_name(step, row, row["k"])]
+        return [replace(one, path=(*one.path, 0)) if one["k"] in NAMES else one for one in joined]
     others = [row for row in rows if evaluate(step["others"], row, context)]
     outputs = []
     for row in (row for row in rows if row not in others):
@@ -204,7 +206,7 @@ def _join(step, rows, context):
 
 def _select_ids(step, rows, context):
     ids = sorted((row["id"] for row in rows), reverse=True)
-    return rows[0].children([{"id": one} for one in ids])
+    return [replace(row, parent=rows[0].parent) for row in rows[0].children({"id": n} for n in ids)]
 
 
 def _assert(step, rows, context):

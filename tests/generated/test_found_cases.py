@@ -1,0 +1,36 @@
+"""Shrunk cases that seeds reach too rarely for CI."""
+
+import pytest
+import yaml
+
+from tests.generated.cases import Case
+from tests.generated.comparison import check
+
+CASES = {
+    "two bad pieces of one input do not send another input to the catch": """
+      - id: s01
+        type: try
+        each: true
+        body:
+          - {id: s02, type: split, path: $list(lines)}
+          - {id: s03, type: raise, code: 'NO', when: n > 1}
+        catch: [{steps: [{id: s04, type: target.put}]}]
+    """,
+    "a duplicate in one path takes no other path": """
+      - id: s01
+        type: branch
+        paths:
+          a: [{id: s02, type: dedup, key: k, scope: a}]
+          b: [{id: s03, type: target.put}]
+    """,
+}
+ROWS = [
+    {"id": 0, "k": "a", "lines": [{"id": 0, "n": 0}]},
+    {"id": 1, "k": "a", "lines": [{"id": 1, "n": 2}, {"id": 2, "n": 2}]},
+]
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_case_agrees_with_the_model(name):
+    difference = check(Case(0, yaml.safe_load(CASES[name]), ROWS))
+    assert difference is None, str(difference)
