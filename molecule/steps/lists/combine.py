@@ -31,6 +31,8 @@ from molecule.steps.lists.long_list_grouping import (
 )
 
 _SIZE_MAX: Final = 100_000
+_TRIED_PARTS: Final = 16
+"""The number of parts into which unwritable rows are divided, to find those that are to blame."""
 
 
 @step(
@@ -138,7 +140,7 @@ class Combine(BatchListStep):
                 yield KeyedRows(keys, _heads(rows), rows, names)
 
     def _unwritable(self, rows: Rows, first: int) -> Iterator[tuple[int, StepError]]:
-        """Yield the index and error of each row that the format cannot represent, by bisection."""
+        """Yield the index and error of each row that the format cannot represent."""
         try:
             self._write(Table(len(rows), lambda: [rows]), lambda _: None)
         except StepError as error:
@@ -147,11 +149,14 @@ class Combine(BatchListStep):
             failure = error.with_traceback(None)
         else:
             return
-        if middle := len(rows) // 2:
-            yield from self._unwritable(rows.slice(0, middle), first)
-            yield from self._unwritable(rows.slice(middle, len(rows)), first + middle)
-        else:
+        if len(rows) == 1:
             yield first, failure
+            return
+        size = len(rows) // _TRIED_PARTS
+        if size < _TRIED_PARTS:
+            rows, size = Rows(len(rows), whole=rows.as_column()), 1  # One column is cheaper to cut.
+        for start in range(0, len(rows), size):
+            yield from self._unwritable(rows.slice(start, start + size), first + start)
 
     def _tables(self, groups: Groups) -> Iterator[Table]:
         if self._format not in (*BATCH_FORMATS, "text"):

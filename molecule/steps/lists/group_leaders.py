@@ -4,7 +4,6 @@ Keys are looked up in memory until there are too many. From then on, they are sp
 by their hash, and each partition is looked up by itself.
 """
 
-import marshal
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, Final
@@ -12,6 +11,7 @@ from typing import Any, Final
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_builder import Spilled
+from molecule.model.encoding import payload
 
 _ENTRY_BYTES: Final = 130
 _KEYS_PER_BLOCK: Final = 2_048
@@ -48,6 +48,8 @@ class GroupLeaders:
     def finish(self) -> None:
         """Look up the spilled keys, after the last batch."""
         self._known = {}
+        if not self._partitions:
+            return
         self._spill_pending(1)
         streams = [chain.from_iterable(map(_read, self._resolve(one))) for one in self._partitions]
         for routes in map(_read, self._routes):
@@ -76,7 +78,7 @@ class GroupLeaders:
         parts: list[dict[Hashable, Any]] = [{} for _ in range(count)]
         for key, group in self._known.items():
             parts[hash((key,)) % count][key] = group  # An integer alone is its own hash.
-        self._partitions = [[self._spill(part)] for part in parts]
+        self._partitions = [[self._spill([list(part), list(part.values())])] for part in parts]
         self._known, self._pending = {}, [[] for _ in parts]
 
     def _route(self, keys: Sequence[Hashable], positions: range) -> None:
@@ -95,12 +97,12 @@ class GroupLeaders:
 
     def _resolve(self, partition: list[Spilled]) -> list[Spilled]:
         blocks = map(_read, partition)
-        known = next(blocks)
+        known = dict(zip(*next(blocks), strict=True))
         return [self._spill(self._look_up(known, block[::2], block[1::2])) for block in blocks]
 
     def _spill(self, value: Any) -> Spilled:
-        return self._source.spill(marshal.dumps(value, 2))  # Later versions track shared objects.
+        return self._source.spill(payload.encode_value(value))
 
 
 def _read(spilled: Spilled) -> Any:
-    return marshal.loads(spilled.read())  # noqa: S302 - only this process can write a spill
+    return payload.decode_value(spilled.read())

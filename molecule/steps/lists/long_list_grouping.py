@@ -83,6 +83,8 @@ def group_types(members: Column, offsets: Sequence[int]) -> list[str]:
 
 
 def with_media_type(rows: Rows, media_type: str) -> Rows:
+    if rows.own is None and rows.media_type == media_type:
+        return rows
     own = rows.own and Column([[media_type, properties] for _, properties in rows.own.values])
     return replace(rows, media_type=media_type, own=own)
 
@@ -103,12 +105,23 @@ class Grouping:
         self.leaders.finish()
 
     def __iter__(self) -> Iterator[Groups]:
+        if len(self._heads) == 1:
+            yield self._only_batch()
+            return
         reader, position = _MemberReader(self._source, self._sorted_members()), 0
         for (read, names), leaders in zip(self._heads, self.leaders, strict=True):
             is_first = list(map(eq, leaders, range(position, position + len(leaders))))
             position += len(leaders)
             if firsts := list(compress(leaders, is_first)):
                 yield from reader.groups(read().where(is_first), names, firsts)
+
+    def _only_batch(self) -> Groups:
+        ((read, names),), (leaders,), members = self._heads, self.leaders, self._members[0]()
+        if not _ascends([leaders]):
+            members = members.take(sorted(range(len(leaders)), key=leaders.__getitem__))
+        sizes = Counter(leaders)
+        firsts, offsets = list(sizes), [0, *accumulate(sizes.values())]
+        return Groups(read().take(firsts), names, firsts, members, offsets)
 
     def _sorted_members(self) -> Iterator[tuple[Rows, list[int]]]:
         if _ascends(self.leaders):

@@ -30,7 +30,7 @@ async def test_only_the_failed_execution_runs_again_and_only_once(
     assert (names(tmp_path), cluster.reruns, cluster.bad) == (["done/flights-1.csv"], [first], [])
 
 
-@pytest.mark.parametrize(("per", "reader"), [("document", "read"), ("event", "read_all")])
+@pytest.mark.parametrize(("per", "reader"), [("document", "read"), ("event", "read_guarded")])
 async def test_warnings_of_the_reader_are_reported_with_the_file_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, per: str, reader: str
 ) -> None:

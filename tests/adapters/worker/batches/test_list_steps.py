@@ -58,6 +58,7 @@ JOIN = "type: join, others: side = 'b', by: key, set: {'other[]': n}"
         ([f"type: aggregate, {FOLDS}"], ""),
         ([f"type: aggregate, by: {{k: key}}, {FOLDS}"], ""),
         (["type: aggregate, by: {k: key, a: amount}, list: {rows: $, e: extra}"], ""),
+        (["type: aggregate, by: {k: 'n % 2 ? key : [key]'}, count: c"], ""),
         (["type: aggregate, by: {k: side}, to: {c: $count($)}"], ""),
         (
             ["type: set, set: {p: side}", "type: aggregate, by: {k: n}, list: {p: $properties.p}"],
