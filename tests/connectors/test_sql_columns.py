@@ -5,8 +5,10 @@ from decimal import Decimal
 
 import pytest
 
+from molecule.component.contract import Request
 from molecule.config import Limits
 from molecule.connectors.sql.schema.column_types import Guess, combine
+from tests.components.builders import a_call, a_component
 from tests.connectors.sql_steps import opened, query, refused, step
 from tests.connectors.test_sql_batches import database, target  # noqa: F401 - fixtures
 from tests.connectors.test_sql_bulk_statements import only
@@ -180,3 +182,18 @@ async def test_sqlite_keeps_all_digits(db):
         async with refused("v: .* would be rounded"):
             await step(client, "insert", {"v": 2**53 + 1}, table="t")
     assert await db.run("SELECT s FROM t") == [("0.30000000000000004",)]
+
+
+async def test_a_copied_column_takes_a_late_value_without_its_type(db):
+    await db.run("DROP TABLE t")
+    typed = {"id": 1, "day": "2026-01-02", "at": "2026-01-02T03:04:05+00:00", "photo": "AP8="}
+    types = {"day": "date", "at": "timestamptz", "photo": "bytea"}
+    upsert = a_component("{type: sql.upsert, connection: c, table: t, match: id, create: true}")
+    async with opened(db.settings) as client:
+        await upsert.perform(client, Request("", typed, types=types), a_call(timeout_s=60))
+        late = Request("", {"id": 2, "day": "never", "at": "soon"})
+        await upsert.perform(client, late, a_call(timeout_s=60))
+    assert await db.run("SELECT * FROM t ORDER BY id") == [
+        (1, typed["day"], typed["at"], b"\0\xff"),
+        (2, "never", "soon", None),
+    ]

@@ -107,6 +107,14 @@ class Statements:
         same = self._clauses(self.casts, ROW)["same"]
         return *self.query(), f'DELETE FROM {self._table} AS "the kept" WHERE {same};'
 
+    def indexes_where(self, condition: str) -> tuple[str, list[Any]]:
+        """Return a query for the index of each row that satisfies a condition on its columns."""
+        sent, parameters = self.query()
+        casts = ", ".join(f"{cast} {_quoted(name)}" for name, cast in self.casts.items())
+        rows = f'SELECT {casts}, row_number() OVER () - 1 "molecule row" FROM ({sent}) AS {ROW}'
+        sql = f'SELECT "molecule row" FROM ({rows}) AS "the given" WHERE {condition} ORDER BY 1'
+        return sql, parameters
+
     def query(self, **further: Column) -> tuple[str, list[Any]]:
         """Return the query for the rows as strings, and its parameters."""
         arrays = {alias: _array(column) for alias, column in (self._sent | further).items()}

@@ -12,6 +12,7 @@ from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.batches import postgresql_loops as loops
 from molecule.connectors.sql.batches import postgresql_statements as statements
 from molecule.connectors.sql.batches import tables
+from molecule.connectors.sql.batches.postgresql_constraints import find_violations
 from molecule.connectors.sql.batches.postgresql_statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
@@ -163,8 +164,11 @@ class PostgresqlWriter(TableWriter):
         self, rows: TableRows, match: Sequence[str], cause: StepError, /
     ) -> Refusals | None:
         """Return the rows for which `write` fails."""
-        # A row with an invalid value fails whatever the others do, so they need not be tried.
-        indexes: Sequence[int] = await self._find_invalid(rows, cause) or range(rows.count)
+        # These rows fail whatever the others do, so the others need not be tried.
+        certain = await self._find_invalid(rows, cause)
+        if cause.error_code == "integrity" and (await self._prepare_planner(rows, match)).is_plain:
+            certain = await find_violations(await self.driver(), self.table, self.columns, rows)
+        indexes = certain or range(rows.count)
         suspects = rows.take(indexes)
         traits = await self._prepare_planner(suspects, match)
         if not traits.can_loop:

@@ -34,6 +34,7 @@ from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.field_types import FieldTypes, nest
+from molecule.model.naming import execution_ids
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -240,7 +241,7 @@ async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> 
     if old.name is Guess.NULL and await editor.has_value(name, "IS NOT NULL"):
         new = new.guessed(Guess.JSON if new.name is Guess.JSON else Guess.MIXED)
     elif (
-        old.name is Guess.INTEGER
+        old.name in (Guess.INTEGER, "bigint")
         and new.name is Guess.FRACTION
         and await editor.has_value(name, is_long)
     ):
@@ -251,4 +252,7 @@ async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> 
 
 def _load_of(call: CallContext) -> str:
     """Return a short name that all requests of an execution and of its retries share."""
-    return hashlib.sha256(call.effect_key.partition("/")[0].encode()).hexdigest()[:12]
+    origin = call.effect_key.partition("/")[0]
+    if execution_ids.created_at_ms(origin) is None and call.cluster is not None:
+        origin = call.cluster.execution  # The step has its own `effect_key`.
+    return hashlib.sha256(origin.encode()).hexdigest()[:12]

@@ -44,10 +44,14 @@ class MysqlEditor(TableEditor):
             await self._describe(),
         )
         modify, update = f"ALTER TABLE {self.target} MODIFY", f"UPDATE {self.target} SET {column} ="  # noqa: S608 - quoted names
-        if old.name is Guess.BOOLEAN or new.name is Guess.JSON:
+        is_timestamp = old.name.startswith("timestamp") and isinstance(new.name, Guess)
+        if old.name == Guess.BOOLEAN or is_timestamp or new.name is Guess.JSON:
             await run(f"{modify} {self.definition(name, old.guessed(Guess.MIXED), key)}")
-        if old.name is Guess.BOOLEAN:
+        if old.name == Guess.BOOLEAN:
             await run(f"{update} IF({column} = '1', 'true', 'false') WHERE {column} IN ('0', '1')")
+        if is_timestamp:
+            iso = f"REPLACE(REPLACE({column}, ' ', 'T'), '.000000', '')"
+            await run(f"{update} CONCAT({iso}, '{'+00:00' * old.name.endswith('tz')}')")
         if new.name is Guess.JSON:
             await run(f"{update} JSON_QUOTE({column}) WHERE NOT JSON_VALID({column})")
         await run(f"{modify} {self.definition(name, new, key)}")

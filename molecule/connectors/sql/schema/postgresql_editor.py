@@ -1,7 +1,7 @@
 """Create and alter tables in PostgreSQL."""
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
 from molecule.connectors.sql.batches.postgresql_loops import literal
 from molecule.connectors.sql.dialects.base import statement_error
@@ -42,7 +42,7 @@ class PostgresqlEditor(TableEditor):
 
     async def own_types(self) -> dict[str, OwnType]:
         """Return the columns whose comment still describes their type."""
-        rows = await self.connection.exec_driver_sql(_COMMENTS, (self.target,))
+        rows: Any = await self.connection.exec_driver_sql(_COMMENTS, (self.target,))
         return {
             name: own
             for name, declared, comment in rows
@@ -81,6 +81,11 @@ class PostgresqlEditor(TableEditor):
         run, column = self.connection.exec_driver_sql, self.quoted(name)
         before, after = old.spellings.postgresql, new.spellings.postgresql
         value = f"CAST(CAST({column} AS text) AS {after})"
+        if before.startswith("timestamp") and after == "text":
+            value = f"to_jsonb({column}) #>> '{{}}'"  # ISO 8601
+            await run("SET LOCAL TimeZone = 'UTC'")
+        elif new.name is Guess.JSON and before != "text":
+            value = f"to_jsonb({column})"
         parses = new.name is Guess.JSON and before == "text"
         if parses:
             is_scalar = f"{column} ~ {literal(_JSON_SCALAR)}"

@@ -43,7 +43,7 @@ class SqliteEditor(TableEditor):
 
         def convert(value: Any) -> Any:
             if value is not None and new.name is Guess.JSON:
-                return json_text(name, bool(value) if old.name is Guess.BOOLEAN else value)
+                return json_text(name, bool(value) if old.name == Guess.BOOLEAN else value)
             is_text = new.spellings.sqlite == "TEXT"
             return repr(value) if is_text and isinstance(value, float) else value
 

@@ -20,6 +20,11 @@ from molecule.model.field_types import Family
 _COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9 ,()\[\]]+), load ([0-9a-f]+)")
 _LITERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]{1,99})?|true|false")
 _INTEGER_DIGITS: Final = {"smallint": 5, "integer": 10, "bigint": 19}
+_AS_VALUES: Final = {
+    Family.BOOLEAN: Guess.BOOLEAN,
+    Family.INTEGER: Guess.INTEGER,
+    Family.FLOAT: Guess.FRACTION,
+}
 _CHAINS: Final = (tuple(_INTEGER_DIGITS), ("real", "double precision"), ("date", "timestamp"))
 
 
@@ -75,6 +80,10 @@ class OwnType:
         )
         if is_untyped and field_types.have_form(family, column.values):
             given = column_types.from_declared(family.value)
+        elif is_untyped and family not in (Family.UNKNOWN, Family.JSON, Family.BINARY):
+            # One list with these values and the earlier ones would have had no declared type.
+            earlier = _AS_VALUES.get(family, Guess.TEXT)
+            return self.guessed(_wider_guess(earlier, column, is_new=True))
         name = _wider_declared(self.name, given.postgresql) if given else self.name
         spellings = column_types.from_declared(name) or self.spellings
         return OwnType(spellings.postgresql, spellings, self.load)
