@@ -152,3 +152,14 @@ async def test_a_repeat_sees_the_commit_that_it_waited_for_under_repeatable_read
             assert await second == [False] * 20 + [True] * 10
     finally:
         await db.run("ALTER USER tester RESET default_transaction_isolation")
+
+
+@pytest.mark.parametrize("fields", [{}, {"match": "id"}], ids=["insert", "upsert"])
+async def test_many_new_rows_keep_every_character(db, fields):
+    texts = (*TEXTS, "\\N", "\\.", "a\tb\r\n", '","')
+    given = [{"id": str(n), "n": n or None, "s": texts[n % len(texts)]} for n in range(210)]
+    async with opened(db.settings) as client:
+        await step(client, "upsert" if fields else "insert", given, table="t", **fields)
+        await step(client, "upsert", [{"id": n + 209} for n in range(210)], table="t", match="id")
+    stored = await db.run("SELECT * FROM t WHERE id < 210 ORDER BY id")
+    assert stored == [(int(row["id"]), row["n"], row["s"]) for row in given]

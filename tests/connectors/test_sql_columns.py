@@ -8,7 +8,7 @@ import pytest
 from molecule.component.contract import Request
 from molecule.config import Limits
 from molecule.connectors.sql.schema.column_types import Guess, combine
-from tests.components.builders import a_call, a_component
+from tests.components.builders import a_call, a_step
 from tests.connectors.sql_steps import opened, query, refused, step
 from tests.connectors.test_sql_batches import database, target  # noqa: F401 - fixtures
 from tests.connectors.test_sql_bulk_statements import only
@@ -188,7 +188,9 @@ async def test_a_copied_column_takes_a_late_value_without_its_type(db):
     await db.run("DROP TABLE t")
     typed = {"id": 1, "day": "2026-01-02", "at": "2026-01-02T03:04:05+00:00", "photo": "AP8="}
     types = {"day": "date", "at": "timestamptz", "photo": "bytea"}
-    upsert = a_component("{type: sql.upsert, connection: c, table: t, match: id, create: true}")
+    upsert = a_step(
+        "{type: sql.upsert, connection: c, table: t, match: id, create: true}"
+    ).component
     async with opened(db.settings) as client:
         await upsert.perform(client, Request("", typed, types=types), a_call(timeout_s=60))
         late = Request("", {"id": 2, "day": "never", "at": "soon"})

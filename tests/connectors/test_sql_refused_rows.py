@@ -79,7 +79,7 @@ async def test_each_constraint_refuses_the_same_rows_as_in_single_writes(db, req
     on_error = "continue" if name == "upsert" else "dead_letter"
     outcome = await compare(db, f"{STEPS[name]}, on_error: {on_error}", untidy_rows(1))
     assert 0 < len(outcome.dead_letters) + outcome.caught_errors < 50
-    assert 0 < len(requests) <= 8
+    assert 0 < len(requests) <= 10  # Two batches, each with four kinds of error
 
 
 async def test_nothing_is_written_after_the_row_that_exceeds_the_dead_letter_limit(db):

@@ -7,6 +7,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
 from itertools import chain, islice
 from typing import Any, Final
 
@@ -35,6 +36,7 @@ _STATEMENT_LENGTH_MAX: Final = 250_000
 _ROUNDING_TYPES: Final = ("decimal", "float", "double")
 _INTEGER_TYPES: Final = ("tinyint", "smallint", "mediumint", "int", "bigint")
 _TEXT_TYPES: Final = ("char", "varchar", "tinytext", "text", "mediumtext", "longtext", "enum")
+_DECIMAL: Final = rb"-?[0-9]{1,65}+(?:\.[0-9]{1,38}+)?"
 _ENGINES: Final = """
     SELECT DISTINCT e.transactions FROM information_schema.tables t
     LEFT JOIN information_schema.engines e ON e.engine = t.engine WHERE
@@ -62,8 +64,19 @@ class MysqlWriter(TableWriter):
 
     def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
         """Return the function that converts a column's values, if they need one."""
+        if self.columns[name].startswith(_INTEGER_TYPES) and tables.all_match(
+            column, tables.INTEGER
+        ):
+            return lambda digits: digits and int(digits)
+        if self.columns[name].startswith("decimal") and tables.all_match(column, _DECIMAL):
+            return lambda digits: digits and Decimal(digits)
         ready = {Kind.INTEGER: _INTEGER_TYPES, Kind.TEXT: _TEXT_TYPES}.get(column.kind, ())
-        return None if self.columns[name].startswith(ready) else super().converter(name, column)
+        is_date = column.kind is Kind.TEXT and self.columns[name] == "date"
+        return (
+            None
+            if is_date or self.columns[name].startswith(ready)
+            else super().converter(name, column)
+        )
 
     async def can_roll_back(self, statement: Statement | None = None) -> bool:
         """Return whether the table, or each one that a statement mentions, has transactions."""

@@ -11,14 +11,13 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.connectors.sql.batches import postgresql_loops
+from molecule.connectors.sql.batches.postgresql_encoding import string_array
 from molecule.connectors.sql.batches.postgresql_loops import ROW
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.model.encoding.columns import Column, Kind
 
-_SEPARATOR: Final = "\x1f"
-_NULL: Final = "\x1e"
 INSERT: Final = """
     INSERT INTO {table} ({columns}) SELECT {given}
     FROM (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given"
@@ -117,7 +116,7 @@ class Statements:
 
     def query(self, **further: Column) -> tuple[str, list[Any]]:
         """Return the query for the rows as strings, and its parameters."""
-        arrays = {alias: _array(column) for alias, column in (self._sent | further).items()}
+        arrays = {alias: string_array(column) for alias, column in (self._sent | further).items()}
         selected = (
             f"unnest({array.format(f'${number}')}) {alias}"
             for number, (alias, (array, _)) in enumerate(arrays.items(), 1)
@@ -151,40 +150,5 @@ class Statements:
         }
 
 
-def holds_plain_numbers(column: Column) -> bool:
-    """Return whether a column's JSON has only nulls and numbers without an exponent."""
-    if column.kind is not Kind.ANY:
-        return column.kind is Kind.INTEGER
-    try:
-        return not column.json[1:-1].translate(None, b"0123456789.-,nul")
-    except TypeError:  # An integer has more than 64 bits.
-        return False
-
-
 def _quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
-
-
-def _array(column: Column) -> tuple[str, str | list[Any]]:
-    """Return the SQL for a column's array of strings, and the parameter for its `{}`.
-
-    The driver encodes one long string ten times faster than an array.
-    """
-    if holds_plain_numbers(column):
-        return "string_to_array({}, ',', 'null')", column.json[1:-1].decode()
-    if column.kind is Kind.TEXT and _has_only_plain_strings(column.json):
-        return "string_to_array({}, '\",\"')", column.json[2:-2].decode()
-    texts = column.values
-    if column.kind is Kind.ANY:
-        texts = [None if value is None else str(value) for value in texts]
-    nulls = texts.count(None)
-    joined = _SEPARATOR.join([_NULL if one is None else one for one in texts] if nulls else texts)
-    if joined and joined.count(_SEPARATOR) == len(texts) - 1 and joined.count(_NULL) == nulls:
-        return f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))", joined
-    return "{}::text[]", texts
-
-
-def _has_only_plain_strings(array: bytes) -> bool:
-    """Return whether a JSON array has no null and no escape, so that it need not be decoded."""
-    is_quoted = array.startswith(b'["') and array.endswith(b'"]') and array != b'[""]'
-    return is_quoted and b"\\" not in array and b'",null' not in array

@@ -1,4 +1,4 @@
-"""Write many rows in PostgreSQL, with one statement if possible and else with a server-side loop.
+"""Write many rows in PostgreSQL, with `COPY`, with one statement or with a server-side loop.
 
 Invariant: if several rows of an upsert have the same `match` values, the last one wins.
 """
@@ -13,9 +13,11 @@ from molecule.connectors.sql.batches import postgresql_loops as loops
 from molecule.connectors.sql.batches import postgresql_statements as statements
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql_constraints import find_violations
+from molecule.connectors.sql.batches.postgresql_encoding import copy_lines, holds_plain_numbers
 from molecule.connectors.sql.batches.postgresql_statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
@@ -34,7 +36,6 @@ _RUN_ROWS_MIN: Final = 200
 _MODIFIER_OFFSET: Final = 4
 _NUMBERS_AND_TEXT: Final = frozenset({str, int, float, ExactNumber, type(None)})
 _DIGITS_AS_WRITTEN: Final = frozenset({"numeric", "float4", "float8", "text", "varchar"})
-_CANONICAL_INTEGERS: Final = re.compile(rb'\[(?:"(?:0|-?[1-9][0-9]*+)",?)*+\]')
 _WITHOUT_RESULT: Final = re.compile(r"(?is)\s*(?:INSERT|UPDATE|DELETE)\b(?!.*\bRETURNING\b)")
 _TRAITS: Final = """
     SELECT relkind = 'r' AND NOT (relhasrules OR relrowsecurity OR relhassubclass)
@@ -62,7 +63,9 @@ _TRAITS: Final = """
         SELECT CAST(attname AS text) FROM pg_attribute JOIN pg_type y ON y.oid = atttypid
         WHERE attrelid = t.oid AND NOT atthasdef AND attidentity = '' AND typdefault IS NULL
             AND has_column_privilege(t.oid, attnum, 'SELECT')
-    )
+    ),
+    EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attidentity = 'a'
+        AND attname = ANY(CAST(:columns AS text[])))
     FROM pg_class t WHERE t.oid = to_regclass(:table)
 """
 _DISABLE: Final = "SELECT set_config(name, 'off', true) FROM unnest(CAST(:names AS text[])) AS name"
@@ -79,6 +82,8 @@ class _Traits(NamedTuple):
     can_loop: bool = False
     """Whether a loop is allowed, and would not read the whole table for each of many rows."""
     without_default: Collection[str] = ()
+    sets_identity: bool = False
+    """Whether the rows have a GENERATED ALWAYS column, which only `COPY` would accept."""
 
     def uniform(self, rows: TableRows) -> list[str]:
         """Return the columns that a statement must not name for a row that omits them."""
@@ -119,7 +124,7 @@ class PostgresqlWriter(TableWriter):
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
         traits, repeats = _Traits(), rows.has_repeated_keys(match)
-        if rows.present or repeats or (match and rows.count > tables.FEW_ROWS):
+        if rows.present or repeats or rows.count > tables.FEW_ROWS:
             traits = await self._prepare_planner(rows, match)
         is_exact = traits.is_plain and traits.is_indexed
         is_exact = is_exact and all(
@@ -135,6 +140,10 @@ class PostgresqlWriter(TableWriter):
         )
         if traits.can_loop and len(runs) > 2 + rows.count // _RUN_ROWS_MIN:
             await loops.run(await self.driver(), *await self._write_loop(rows, match, traits))
+            return
+        can_copy = traits.is_plain and not traits.sets_identity and len(runs) == 1
+        if can_copy and (not match or (is_exact and await self._are_all_new(rows, match))):
+            await self._copy(rows)
             return
         template = statements.UPDATE_OR_INSERT if match else statements.INSERT
         if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
@@ -200,6 +209,25 @@ class PostgresqlWriter(TableWriter):
             body = f"EXECUTE {loops.literal(sql)} USING {', '.join(sent.casts.values())}"
         return await self._try_each(*await tables.computed(len(rows), sent.query), f"{body}\n;")
 
+    async def _are_all_new(self, rows: TableRows, match: Sequence[str]) -> bool:
+        """Return whether the table has no key in the range of these rows, as in a first load."""
+        if len(match) > 1 or self.columns[match[0]].name not in INTEGER_TYPES:
+            return False
+        keys = list(map(int, rows.columns[match[0]].values))
+        key = tables.quoted(self.connection, match[0])
+        query = (
+            f"SELECT FROM {quoted_name(self.table)} "
+            f"WHERE {key} BETWEEN {min(keys)} AND {max(keys)} ORDER BY {key} LIMIT 1"
+        )
+        return bool(await (await self.driver()).execute(query) == "SELECT 0")
+
+    async def _copy(self, rows: TableRows) -> None:
+        lines = await tables.computed(rows.count, partial(copy_lines, rows.columns.values()))
+        schema, table = split_table_name(self.table)
+        await (await self.driver()).copy_to_table(
+            table, schema_name=schema, columns=list(rows.columns), source=memoryview(lines)
+        )
+
     async def _find_invalid(self, rows: TableRows, cause: StepError) -> list[int]:
         """Return the rows that cannot be cast, in columns with the value that `cause` quotes."""
         quoted, indexes = tables.quoted_value(cause), set[int]()
@@ -262,7 +290,12 @@ class PostgresqlWriter(TableWriter):
         from sqlalchemy import text
 
         is_cheap = not match or rows.count <= tables.FEW_ROWS
-        wanted = {"table": quoted_name(self.table), "match": list(match), "is_cheap": is_cheap}
+        wanted = {
+            "table": quoted_name(self.table),
+            "match": list(match),
+            "is_cheap": is_cheap,
+            "columns": list(rows.columns),
+        }
         traits = _Traits(*(await self.connection.execute(text(_TRAITS), wanted)).one())
         is_safe = traits.is_plain and traits.is_indexed
         await self._disable("jit", *(_WHOLE_TABLE_PLANS if is_safe else ()))
@@ -281,7 +314,7 @@ def _is_ready(column: Column, type_: PostgresqlType) -> bool:
         return column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES
     if type_.name in ("text", "varchar"):  # JSON and `str` spell small floats differently.
         return column.kind is Kind.INTEGER
-    is_plain = statements.holds_plain_numbers(column)
+    is_plain = holds_plain_numbers(column)
     return is_plain or set(map(type, column.values)) <= _NUMBERS_AND_TEXT
 
 
@@ -289,6 +322,4 @@ def _stays_distinct(column: Column, type_: PostgresqlType) -> bool:
     """Return whether different values are certain to differ after the cast, unlike `1` and `01`."""
     if type_.name not in INTEGER_TYPES:
         return type_.name in ("text", "varchar") and column.kind is not Kind.ANY
-    return column.kind is Kind.INTEGER or (
-        column.kind is Kind.TEXT and _CANONICAL_INTEGERS.fullmatch(column.json) is not None
-    )
+    return column.kind is Kind.INTEGER or tables.all_match(column, tables.INTEGER)

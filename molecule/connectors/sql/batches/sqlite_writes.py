@@ -2,7 +2,7 @@
 
 import sqlite3
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
 from molecule.connectors.sql.batches import row_statements, tables
@@ -17,6 +17,10 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 
+_SHORT_NUMBER: Final = rb"-?[0-9]{1,11}+(?:\.[0-9]{1,4}+)?"
+"""SQLite converts up to 15 digits exactly."""
+_DATE: Final = rb"[0-9]{4}-[-0-9T :.+Z]++"
+
 
 class SqliteWriter(TableWriter):
     """The `TableWriter` for SQLite. A write finds all of its refused rows by itself."""
@@ -28,8 +32,14 @@ class SqliteWriter(TableWriter):
 
     def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
         """Return the function that converts a column's values, if they need one."""
-        is_text = self.columns[name].partition("(")[0] in ("TEXT", "VARCHAR", "CHAR", "")
-        is_ready = column.kind is Kind.INTEGER or (column.kind is Kind.TEXT and is_text)
+        kind = self.columns[name].partition("(")[0]
+        is_ready = (
+            column.kind is Kind.INTEGER
+            or (column.kind is Kind.TEXT and kind in ("TEXT", "VARCHAR", "CHAR", ""))
+            or tables.all_match(
+                column, _DATE if kind.startswith(("DATE", "TIME")) else _SHORT_NUMBER
+            )
+        )
         return None if is_ready else super().converter(name, column)
 
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:

@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -13,6 +14,8 @@ if TYPE_CHECKING:
 
 FEW_ROWS: Final = 200
 """Up to this many rows are converted on the event loop, and need no special query plan."""
+INTEGER: Final = rb"(?:0|-?[1-9][0-9]{0,18}+)"
+"""An integer in its only spelling."""
 _QUOTED_VALUE: Final = re.compile(r'"(.*?)"(?: is out of range.*| HINT: .*| DETAIL: .*)?$')
 _Result = TypeVar("_Result")
 
@@ -51,6 +54,12 @@ def converted_values(
             converted.append(None)
         else:
             return converted
+
+
+def all_match(column: Column, pattern: bytes) -> bool:
+    """Return whether a column has only nulls and strings of this form, without decoding it."""
+    whole = rb'\[(?:(?:"%b"|null),?)*+\]' % pattern
+    return column.kind is Kind.TEXT and re.fullmatch(whole, column.json) is not None
 
 
 def quoted_value(error: StepError) -> str | None:
