@@ -1,4 +1,4 @@
-"""Store `$parent` with a dead letter, and restore it when the dead letter is redriven."""
+"""Store `$parent` and `Run.key_renewal` with a dead letter, and restore them for a redrive."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -15,12 +15,15 @@ from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"
+_RENEWAL: Final = "$key_renewal"
 _BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
 """Bounds the copies, because each of a thousand dead letters may have the same large parent."""
 
 
 def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) -> Document:
     """Return the document with its parent as a property, if the process reads `$parent`."""
+    if run.key_renewal:
+        document = replace(document, properties={**document.properties, _RENEWAL: run.key_renewal})
     if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
     names = step_contexts.names(run, sequence, document)
@@ -45,6 +48,9 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
     for stored in documents:
         has_variables = DEAD_LETTER_PROPERTY in stored.properties
         document = redriven_variables.detach(run, stored) if has_variables else stored
+        if _RENEWAL in document.properties:
+            document = replace(document, properties=dict(document.properties))
+            run.key_renewal = str(document.properties.pop(_RENEWAL))
         if _PROPERTY not in document.properties:
             restored.append(document)
             continue

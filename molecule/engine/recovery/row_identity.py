@@ -2,6 +2,7 @@
 
 import hashlib
 
+from molecule.definition.process import step_roles
 from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.events import BatchesRan
 from molecule.engine.protocol.failures import Failure
@@ -18,7 +19,9 @@ def renew_keys(run: Run) -> None:
     definition, facts = run.process.definition, run.facts
     if not (definition.rereads.renewed and facts.has_key_sets):
         return
-    run.key_renewal = ""
+    run.key_renewal = run.key_renewal or ""
+    if facts.begins_at and _continues_read(run):
+        return
     is_restart = run.may_repeat and definition.options.failover == "restart"
     if _is_retry(run) or is_restart:
         name = f"{facts.execution} {run.now_ms if is_restart else ''}"
@@ -71,6 +74,17 @@ def on_matched(run: Run, frame: Local, event: BatchesRan) -> None:
         run.record_in_timeline(sequence, node, note)
     sequence.documents = DocumentList(outcome.onward)
     run.ready.append(sequence)
+
+
+def _continues_read(run: Run) -> bool:
+    """Return whether a redrive starts after all reads, each of which had one set of keys."""
+    definition = run.process.definition
+    causes = {path for paths in definition.rereads.renewed.values() for path in paths}
+    passed = {step.path for step in step_roles.before(definition.steps, run.facts.begins_at)}
+    retrying = [step for step in definition.all_steps() if step.retries_body]
+    return causes <= passed and not any(
+        step_roles.is_inside(path, block) for path in causes for block in retrying
+    )
 
 
 def _is_retry(run: Run) -> bool:

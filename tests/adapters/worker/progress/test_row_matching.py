@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from molecule.model.encoding import payload
+
 pytestmark = pytest.mark.slow
 
 READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM orders ORDER BY id}"
@@ -127,3 +129,21 @@ async def test_a_refresh_that_was_not_chosen_repeats_no_row(shop):
     first = await shop.run(*steps, "{id: oops, type: raise, code: LATE}", state="FAILED")
     await shop.run(*steps, retry_of=first)
     assert shop.rows() == shop.rows("orders")
+
+
+async def test_a_redrive_has_the_keys_of_the_read_that_made_its_dead_letter(shop):
+    write = INSERT[:-1] + ", on_error: fail}"
+    steps = (
+        CLEAR,
+        READ,
+        f"{{id: all, type: foreach, size: 9, on_error: dead_letter, steps: [{write}]}}",
+    )
+    first = await shop.run(*steps)
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
+    retry = await shop.run(*steps, retry_of=first)
+    for document, *_ in retry.result.dead_letters:
+        redrive = shop.load(*steps, retry_of=first)
+        corrected = document.with_value({**document.value, "n": 1})
+        redrive.begins_at, redrive.input = "all", payload.encode_documents([corrected])
+        assert (await redrive.outcome()).state == "COMPLETED"
+    assert shop.ids() == [1, 2, 3, 4, 5, 6]
