@@ -108,8 +108,10 @@ class SqlInsert:
             if self._returning:
                 filled = await self._insert_returning(write, rows.values(), request.types)
                 result = filled if isinstance(request.body, list) else filled[0]
-            else:
+            elif isinstance(request.body, list):
                 await writing.write_list(write, rows)
+            else:
+                await write.writer.insert_row(write.fit_row(request.body, request.types))
             if self._returning and self._exactly_once:
                 await stored_results.store_result(
                     client.dialect, connection, call.effect_key, result
@@ -139,7 +141,7 @@ class SqlInsert:
     ) -> list[dict[str, Any]]:
         """Insert one row per statement, because multi-row results have no guaranteed order."""
         results, dialect, columns = [], write.writer.dialect, write.columns_of(self._returning)
-        for row in [write.fit_row(row, types) for row in rows]:
+        for row in [write.fit_row(row, types, dialect.value) for row in rows]:
             target = table_clause(self._target.name, {*row, *columns})
             wanted = [target.c[name] for name in columns]
             filled = await dialect.insert_row(write.writer.connection, target, row, wanted)

@@ -1,6 +1,6 @@
 """Fit rows to the columns of their table: match the names, and check and convert the values."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -9,6 +9,7 @@ from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
@@ -52,8 +53,13 @@ class TableWrite:
                 raise self._no_column(name)
         return [resolved[name] for name in fields]
 
-    def fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
-        """Return one row by column, converted for a single statement."""
+    def fit_row(
+        self,
+        row: Mapping[str, Any],
+        types: FieldTypes,
+        convert: Callable[[str, Any, ColumnType], Any] | None = None,
+    ) -> dict[str, Any]:
+        """Return one row by column, converted for the writer unless `convert` is given."""
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self._resolve(row).items():
             value, limit = row[source], self._limit(name)
@@ -61,7 +67,7 @@ class TableWrite:
                 raise error
             if name in self.json_columns:
                 value = _as_json(name, value)
-            fitted[name] = writer.dialect.value(name, value, writer.columns[name])
+            fitted[name] = (convert or writer.value)(name, value, writer.columns[name])
         return fitted
 
     async def fit(self, rows: Rows) -> TableRows:

@@ -8,6 +8,7 @@ columns are named by position, so their names cannot collide with any other.
 # ruff: noqa: S608  # The statements contain only quoted names.
 
 from collections.abc import Collection, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 from molecule.connectors.sql.batches import postgresql_loops
@@ -18,6 +19,9 @@ from molecule.connectors.sql.dialects.postgresql.catalog_types import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.model.encoding.columns import Column, Kind
 
+INSERT_ONE: Final = "INSERT INTO {table} ({columns}) VALUES ({given});"
+UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'
+DELETE_ONE: Final = 'DELETE FROM {table} AS "the kept" WHERE {same};'
 INSERT: Final = """
     INSERT INTO {table} ({columns}) SELECT {given}
     FROM (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given"
@@ -86,7 +90,7 @@ class Statements:
             sent=sent,
             casts=", ".join([*casts, *self._flags.values()]),
             match=", ".join(self._aliases[name] for name in self._match),
-            **self._clauses(given, '"the given"'),
+            **self.clauses(given, '"the given"'),
         )
         return sql, parameters
 
@@ -103,8 +107,7 @@ class Statements:
 
     def delete_loop(self) -> tuple[str, list[Any], str]:
         """Return a loop that deletes the rows of each key."""
-        same = self._clauses(self.casts, ROW)["same"]
-        return *self.query(), f'DELETE FROM {self._table} AS "the kept" WHERE {same};'
+        return *self.query(), DELETE_ONE.format(**self.clauses(self.casts, ROW))
 
     def indexes_where(self, condition: str) -> tuple[str, list[Any]]:
         """Return a query for the index of each row that satisfies a condition on its columns."""
@@ -124,14 +127,13 @@ class Statements:
         return f"SELECT {', '.join(selected)}", [parameter for _, parameter in arrays.values()]
 
     def _write_one(self, omitted: Collection[str]) -> str:
-        sql = "INSERT INTO {table} ({columns}) VALUES ({given});"
-        if self._match:
-            update = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'
-            sql = f"{update} IF NOT FOUND THEN {sql} END IF;"
+        sql = f"{UPDATE_ONE} IF NOT FOUND THEN {INSERT_ONE} END IF;" if self._match else INSERT_ONE
         given = {name: cast for name, cast in self.casts.items() if name not in omitted}
-        return sql.format(**self._clauses(given, ROW))
+        return sql.format(**self.clauses(given, ROW))
 
-    def _clauses(self, given: Mapping[str, str], source: str) -> dict[str, str]:
+    def clauses(self, given: Mapping[str, str], source: str) -> dict[str, str]:
+        """Return the parts of a template, given the SQL for the value of each column."""
+
         def change(name: str) -> str:
             if name not in self._flags:
                 return f"{_quoted(name)} = {given[name]}"
@@ -148,6 +150,18 @@ class Statements:
             "changes": ", ".join(map(change, rest)),
             "same": " AND ".join(f'"the kept".{_quoted(at)} = {given[at]}' for at in self._match),
         }
+
+
+@lru_cache(maxsize=256)
+def for_one(
+    template: str, table: str, types: tuple[tuple[str, str], ...], match: tuple[str, ...]
+) -> str:
+    """Return a statement for one row, with a string parameter for each column and its type."""
+    given = {
+        name: f"CAST(CAST(${number} AS text) AS {type_})"
+        for number, (name, type_) in enumerate(types, 1)
+    }
+    return template.format(**Statements(table, {}, TableRows(0, {}), match).clauses(given, ROW))
 
 
 def _quoted(name: str) -> str:

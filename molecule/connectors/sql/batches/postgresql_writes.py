@@ -157,6 +157,30 @@ class PostgresqlWriter(TableWriter):
             await self._prepare_planner(keys, list(keys.columns))
         await self._run(statements.DELETE, keys, list(keys.columns), range(keys.count))
 
+    def value(self, name: str, value: Any, declared: PostgresqlType) -> str | None:
+        """Return the string form of a value."""
+        return as_text(name, value, declared)
+
+    async def insert_row(self, row: Mapping[str, Any]) -> None:
+        """Insert one converted row."""
+        await self._run_one(statements.INSERT_ONE, row, ())
+
+    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        """Update the matching rows and return their number, or insert the row and return 0."""
+        count = await self._run_one(statements.UPDATE_ONE, row, match)
+        if not count:
+            await self.insert_row(row)
+        return count
+
+    async def delete_row(self, key: Mapping[str, Any]) -> int:
+        """Delete the rows that have the converted values of `key`, and return their number."""
+        return await self._run_one(statements.DELETE_ONE, key, list(key))
+
+    async def _run_one(self, template: str, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        targets = tuple((name, self.columns[name].cast_target) for name in row)
+        sql = statements.for_one(template, self.table, targets, tuple(match))
+        return (await self.connection.exec_driver_sql(sql, tuple(row.values()))).rowcount
+
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
         types, texts = await self._parameters(statement, rows)

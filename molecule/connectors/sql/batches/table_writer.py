@@ -100,6 +100,14 @@ class TableWriter:
         """Return the rows for which `execute` fails."""
         return None
 
+    def value(self, name: str, value: Any, declared: ColumnType) -> Any:
+        """Convert a value for the methods that write one row."""
+        return self.dialect.value(name, value, declared)
+
+    async def insert_row(self, row: Mapping[str, Any]) -> None:
+        """Insert one converted row."""
+        await self.write(TableRows(1, {name: Column([value]) for name, value in row.items()}), ())
+
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
         from sqlalchemy import func, select
