@@ -155,6 +155,7 @@ class DeadLetterQueries:
         documents: list[Any] = lossless_json.loads_stored(payload.without_types(content or b"[]"))
         for document in documents:
             document.pop(error_details.FIELD, None)
+            document.pop("types", None)
         return documents
 
     async def _with_next_step(self, summary: dict[str, Any], row: DeadLetterRow) -> dict[str, Any]:
