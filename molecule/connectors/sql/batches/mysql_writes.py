@@ -6,7 +6,7 @@
 # ruff: noqa: S608  # The statements contain only quoted names.
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from itertools import chain, islice
 from typing import Any, Final
@@ -30,6 +30,8 @@ from molecule.model.errors import StepError
 _STAGE: Final = "`molecule staged rows`"
 _PLACE: Final = "`molecule row number`"
 _STAGED_ROWS_MIN: Final = 16
+_TRIED_ROWS: Final = 5
+"""The rows per statement while searching for bad ones, which suits about 5% of those."""
 _VALUES_MAX: Final = 20_000
 """The values that are escaped at a time, which happens on the event loop."""
 _STATEMENT_LENGTH_MAX: Final = 250_000
@@ -88,7 +90,7 @@ class MysqlWriter(TableWriter):
 
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows, or insert them if `match` is empty."""
-        if not match:
+        if await self._are_all_new(rows, match):
             await self._insert_into(self._target, rows)
             return
         generations = await tables.computed(rows.count, lambda: _generations(rows, match))
@@ -99,6 +101,10 @@ class MysqlWriter(TableWriter):
             del generations[0]
         rest = rows.take(sorted(chain.from_iterable(generations)))
         await self._run_all(row_statements.writes(self, rest, match, "%s"))
+
+    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        """Update the matching rows and return their number, or insert the row and return 0."""
+        return await row_statements.upsert_one(self, row, match, "%s")
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
@@ -130,7 +136,19 @@ class MysqlWriter(TableWriter):
         self, rows: TableRows, match: Sequence[str], _cause: StepError, /
     ) -> Refusals:
         """Return the rows for which `write` fails."""
-        return await self._run(row_statements.writes(self, rows, match, "%s"), REFUSED_ROWS_MAX)
+        if not await self._are_all_new(rows, match):
+            return await self._run(row_statements.writes(self, rows, match, "%s"), REFUSED_ROWS_MAX)
+        head, lines = await self._insert_parts(self._target, rows)
+        refused: Refusals = {}
+        for start in range(0, rows.count, _TRIED_ROWS):
+            some = list(islice(lines, _TRIED_ROWS))
+            is_long = sum(map(len, some)) > _STATEMENT_LENGTH_MAX
+            if is_long or await self._run([[(head + ",".join(some), ())]], 1):
+                errors = await self._run(([(head + line, ())] for line in some), len(some))
+                refused |= {start + at: error for at, error in errors.items()}
+            if len(refused) >= REFUSED_ROWS_MAX:
+                break
+        return refused
 
     async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
         """Return the keys for which `delete` fails."""
@@ -139,6 +157,21 @@ class MysqlWriter(TableWriter):
     @property
     def _target(self) -> str:
         return tables.quoted_table(self.connection, self.table)
+
+    async def _are_all_new(self, rows: TableRows, match: Sequence[str]) -> bool:
+        """Return whether every row is certain to be inserted, as in a first load."""
+        if len(match) != 1:
+            return not match
+        keys = rows.columns[match[0]]
+        is_integer = keys.kind is Kind.INTEGER and self.columns[match[0]].startswith(_INTEGER_TYPES)
+        if not is_integer or rows.has_repeated_keys(match):
+            return False
+        existing = await self.connection.exec_driver_sql(
+            f"SELECT 1 FROM {self._target} "
+            f"WHERE {tables.quoted(self.connection, *match)} BETWEEN %s AND %s LIMIT 1",
+            (min(keys.values), max(keys.values)),
+        )
+        return existing.first() is None
 
     async def _run_all(self, rows: Iterable[Attempts]) -> None:
         for error in (await self._run(rows, 1)).values():
@@ -227,7 +260,8 @@ class MysqlWriter(TableWriter):
         )
         return bool(keys.scalar() == rows.count)
 
-    async def _insert_into(self, target: str, rows: TableRows) -> None:
+    async def _insert_parts(self, target: str, rows: TableRows) -> tuple[str, Iterator[str]]:
+        """Return the start of an INSERT and the SQL of each row, both with `%` doubled."""
         escape = (await self.driver()).escape
         head = f"INSERT INTO {target} ({tables.quoted(self.connection, *rows.columns)}) VALUES "
 
@@ -239,6 +273,10 @@ class MysqlWriter(TableWriter):
             return (literal if is_present else "DEFAULT" for literal, is_present in pairs)
 
         lines = map(",".join, zip(*map(literals, rows.columns), strict=True))
+        return head, (f"({line.replace('%', '%%')})" for line in lines)
+
+    async def _insert_into(self, target: str, rows: TableRows) -> None:
+        head, lines = await self._insert_parts(target, rows)
         while True:
             some, length = [], 0
             for line in islice(lines, _VALUES_MAX // max(len(rows.columns), 1)):
@@ -247,8 +285,7 @@ class MysqlWriter(TableWriter):
                     break
             if not some:
                 return
-            values = "),(".join(some).replace("%", "%%")
-            await self.connection.exec_driver_sql(f"{head}({values})")
+            await self.connection.exec_driver_sql(head + ",".join(some))
 
 
 def _generations(rows: TableRows, match: Sequence[str]) -> list[list[int]]:

@@ -2,7 +2,7 @@
 
 # ruff: noqa: S608  # The statements contain only quoted names.
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from operator import itemgetter
 from typing import Any, Final
@@ -39,6 +39,17 @@ def writes(
     for names, values in rows.each():
         update, for_update, insert = statements(names)
         yield ((update, for_update(values)), (insert, values)) if match else ((insert, values),)
+
+
+async def upsert_one(
+    writer: TableWriter, row: Mapping[str, Any], match: Sequence[str], mark: str
+) -> int:
+    """Update the matching rows and return their number, or insert the row and return 0."""
+    ((update, insert),) = writes(writer, TableRows.of_row(row), match, mark)
+    count = (await writer.connection.exec_driver_sql(*update)).rowcount
+    if not count:
+        await writer.connection.exec_driver_sql(*insert)
+    return count
 
 
 def deletes(

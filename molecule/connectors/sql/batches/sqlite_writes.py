@@ -1,7 +1,7 @@
 """Write many rows in SQLite with the statements of single writes, all in the driver's thread."""
 
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
@@ -45,6 +45,10 @@ class SqliteWriter(TableWriter):
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
         await self._run_all(row_statements.writes(self, rows, match, "?"))
+
+    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        """Update the matching rows and return their number, or insert the row and return 0."""
+        return await row_statements.upsert_one(self, row, match, "?")
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""

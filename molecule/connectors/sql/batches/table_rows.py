@@ -17,6 +17,11 @@ class TableRows:
     present: Mapping[str, list[bool]] = field(default_factory=dict)
     """For each column that some rows omit, whether a row has it. An omitted value is None."""
 
+    @classmethod
+    def of_row(cls, row: Mapping[str, Any]) -> "TableRows":
+        """Return one row."""
+        return cls(1, {name: Column([value]) for name, value in row.items()})
+
     def take(self, indexes: Sequence[int]) -> "TableRows":
         """Return the rows at these ascending indexes, without the columns that all of them omit."""
         if len(indexes) == self.count:

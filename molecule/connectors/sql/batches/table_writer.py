@@ -106,7 +106,7 @@ class TableWriter:
 
     async def insert_row(self, row: Mapping[str, Any]) -> None:
         """Insert one converted row."""
-        await self.write(TableRows(1, {name: Column([value]) for name, value in row.items()}), ())
+        await self.write(TableRows.of_row(row), ())
 
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
