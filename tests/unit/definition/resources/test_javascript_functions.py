@@ -6,30 +6,29 @@ from molecule.definition.package import build, contents
 from molecule.model.errors import StepError
 from molecule.steps.transform import javascript_sandbox
 from tests.unit.definition.builders import REGISTRY, format_findings
-from tests.unit.definition.resources.test_user_functions import both_engines, mapped
+from tests.unit.definition.resources.test_user_functions import mapped
 
 SHOUT = "const mark = '!';\nfunction shout(text) {\n  return text.toUpperCase() + mark;\n}"
 
 
-def built(step, registry=REGISTRY, **functions):
+def built(step, **functions):
     files = {f"functions/{name}.js": text for name, text in functions.items()} | {
         "processes/p.yaml": "molecule: 1\nprocess: p\ntrigger: {type: manual}\n"
         f"steps: [{{id: s, {step}}}]",
         "environments/dev.yaml": "environment: dev",
     }
-    return build({path: text.encode() for path, text in files.items()}, "dev", registry)
+    return build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY)
 
 
-@both_engines
-def test_a_function_is_packaged_with_its_caller(registry):
-    result = built("type: map, to: $shout(a)", registry, shout=SHOUT, other="const other = () => 1")
-    assert mapped(result, {"a": "hi"}, registry) == "HI!"
+def test_a_function_is_packaged_with_its_caller():
+    result = built("type: map, to: $shout(a)", shout=SHOUT, other="const other = () => 1")
+    assert mapped(result, {"a": "hi"}) == "HI!"
     (version,) = result.versions
     assert list(contents(version.package)["files"]) == ["functions/shout.js", "processes/p.yaml"]
     assert "javascript" in version.components
     assert version.options.requires == ("javascript",)
     with pytest.raises(StepError, match=r"TypeError.* \(functions/shout.js:3\)"):
-        mapped(result, {}, registry)
+        mapped(result, {})
 
 
 @pytest.mark.parametrize(("language", "extra"), [("python", "script"), ("javascript",) * 2])

@@ -8,7 +8,7 @@ from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
 from molecule.definition.package import build
 from tests.unit.definition.builders import REGISTRY
-from tests.unit.definition.resources.test_user_functions import both_engines, mapped
+from tests.unit.definition.resources.test_user_functions import mapped
 
 
 def repository(fields, functions=None):
@@ -19,9 +19,8 @@ def repository(fields, functions=None):
     return {path: text.encode() for path, text in files.items()}
 
 
-@both_engines
 @pytest.mark.parametrize("name", ["variables", "cached", "records", "running_total"])
-def test_a_local_variable_or_custom_function_needs_no_new_feature(registry, name):
+def test_a_local_variable_or_custom_function_needs_no_new_feature(name):
     for source, functions in (
         ("($N := $; $N.n + 1)", {}),
         ("$map([n], function($N) {$N + 1})", {}),
@@ -29,9 +28,9 @@ def test_a_local_variable_or_custom_function_needs_no_new_feature(registry, name
         ("$f(n)", {"f.jsonata": f"function(${name}) {{${name} + 1}}"}),
     ):
         files = repository(f"type: map, to: '{source.replace('N', name)}'", functions)
-        result = build(files, "dev", registry)
+        result = build(files, "dev", REGISTRY)
         assert result.versions[0].components == ("manual", "map"), source
-        assert mapped(result, {"n": 1}, registry) == 2
+        assert mapped(result, {"n": 1}) == 2
 
 
 @pytest.mark.parametrize("name", ["variables", "cached", "records", "running_total"])
