@@ -7,6 +7,16 @@ from tests.generated.cases import Case
 from tests.generated.comparison import check
 
 CASES = {
+    "a row whose `when` failed does not return when its block fails": """
+      - {id: s01, type: map, when: id < 6, merge: true, to: {n: id}}
+      - {id: s02, type: map, when: id % 2 = 0, to: {id: id}}
+      - {id: s03, type: map, merge: true, to: {n: n * 2}}
+      - id: s04
+        type: call
+        when: n > 1
+        on_error: dead_letter
+        steps: [{id: s05, type: raise, code: 'NO'}]
+    """,
     "two bad pieces of one input do not send another input to the catch": """
       - id: s01
         type: try

@@ -424,7 +424,7 @@ def _fail(run: Run, block: Scope, failure: Failure) -> None:
             return
         continued.extend(continuing)
     # Documents that bypassed the block continue, whatever happened to the others.
-    passed = run.lists.select(block.sequence.documents, lambda name: not block.inputs.find(name))
+    passed = run.lists.select(block.outputs, lambda name: not block.inputs.find_ancestor(name))
     outputs = DocumentList([*continued.finish(), *passed])
     run.complete_in_order(block.sequence, outputs)
 
