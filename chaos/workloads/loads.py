@@ -18,7 +18,7 @@ from chaos.workloads.base import (
 )
 from molecule.chaos.history.header import DeclaredProcess
 
-_PAUSE_S: Final = (0.5, 1.5)
+_PAUSE_S: Final = (2.0, 4.0)
 _READ: Final = f"""  - id: read
     type: http.paginate
     connection: target

@@ -251,7 +251,10 @@ def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
 
 
 def is_needed_by_list_step(sequence: Sequence) -> bool:
-    """Return True if a later step in an enclosing block takes this document along with others."""
+    """Return True if a later step in an enclosing block takes this document along with others.
+
+    A top-level step counts only after a `sort`, because a detached document rejoins in input order.
+    """
     has_others = False
     while isinstance(block := sequence.parent, Scope):
         has_others = has_others or sequence.count > 1
@@ -261,7 +264,9 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
         if has_others and any(map(_takes_whole_list, _later_paths(block))):
             return True
         sequence = block.sequence
-    return False
+    earlier, later = sequence.steps[: sequence.index + 1], sequence.steps[sequence.index + 1 :]
+    is_sorted = any(step.type == "sort" for top in earlier for step in top.all_steps())
+    return is_sorted and (has_others or sequence.count > 1) and any(map(_takes_whole_list, later))
 
 
 def _later_paths(block: Scope) -> Iterator[StepNode]:

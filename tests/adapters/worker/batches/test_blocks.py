@@ -113,3 +113,15 @@ def test_parents_that_do_not_fit_in_memory_reach_their_lines_in_any_order(point)
     )
     expected = [[line, n] for line in (0, 1) for n in range(130)]
     assert [one.value for one in execution.run().documents] == expected
+
+
+def test_a_row_in_doubt_keeps_its_sorted_place_in_a_later_list_step():
+    execution = load(
+        "type: sort, by: [{by: n, order: descending}]",
+        "type: target.tell, when: n = 3",
+        "type: aggregate, list: {all: n}",
+        target=Target(failures={"s1": [(ErrorClass.TRANSIENT_UNKNOWN, True)]}),
+    )
+    assert execution.run().state == "IN_DOUBT"
+    execution.answer("e1/s1/0.3", "done")
+    assert [one.value for one in execution.run().documents] == [{"all": list(range(129, -1, -1))}]
