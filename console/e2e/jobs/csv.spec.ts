@@ -16,7 +16,7 @@ const CUSTOMERS = [
   "99999999999,Alan Turing,alan@example.com,active",
   "1,Ada King,Ada@example.com,active",
 ];
-const TOO_LARGE = `${CUSTOMERS[5]},"value ""99999999999"" is out of range for type integer"`;
+const TOO_LARGE = `${CUSTOMERS[5]},"id: value ""99999999999"" is out of range for type integer"`;
 
 test.describe.configure({ timeout: 240_000 });
 
@@ -140,7 +140,7 @@ test("a new user loads a CSV file into PostgreSQL from nothing", async ({
   ]);
   expect(errorLines(cluster.folder)).toEqual([
     "id,name,email,status,error",
-    'x3,Grace Hopper,grace@example.com,active,"invalid input syntax for type integer: ""x3"""',
+    'x3,Grace Hopper,grace@example.com,active,"id: invalid input syntax for type integer: ""x3"""',
     TOO_LARGE,
   ]);
   expect(user.clicks).toBeLessThanOrEqual(40);
