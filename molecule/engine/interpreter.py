@@ -314,7 +314,7 @@ class Interpreter:
 
     def _advance(self) -> None:
         self._run_ready()
-        if self._run.continuations:
+        if self._run.continuations or not self._run.waiting_for_key:
             return
         for frame in shared_effect_keys.release_queued(self._run):
             effects.proceed(self._run, frame)

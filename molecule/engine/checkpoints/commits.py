@@ -61,11 +61,11 @@ class Committer:
         """Emit a `Commit` or `Finish` instruction if one is due."""
         if self._number or self.is_finished:
             return
-        if run.is_busy and (run.wants_commit or signal_checks.is_due(run)):
-            self._commit(run)
-        elif not run.is_busy:
+        if not run.is_busy:
             self.is_finished = True
             run.instructions.append(self._finish(run))
+        elif run.wants_commit or signal_checks.is_due(run):
+            self._commit(run)
 
     def on_committed(self, run: Run, number: int) -> None:
         """Send the requests that waited for this commit.
@@ -157,7 +157,7 @@ class Committer:
 
     def _finish(self, run: Run) -> Finish:
         state, failure, wait_ms = attempt_outcome(run)
-        first = _first_paused(run)
+        first = _first_paused(run) if run.paused else None
         is_resumable = state in _RESUMABLE_STATES
         doubts = len(run.doubts) + len(run.open)
         reasons = {

@@ -10,7 +10,7 @@ depends on which child ended first, except in a `foreach` with `ordered: false`.
 from functools import partial
 from itertools import chain, filterfalse
 
-from molecule.definition.process.model import OnError, StepNode
+from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.batches import windows
@@ -47,6 +47,7 @@ from molecule.engine.state.frames import (
     Try,
     children,
 )
+from molecule.engine.state.list_operations import are_same_batches
 from molecule.engine.state.run_state import Run
 from molecule.model.document import count_documents
 
@@ -108,6 +109,14 @@ def start_paths(
         is_present = run.lists.has_output(inputs, present)
         absent = filterfalse(is_present, run.lists.ids(inputs))
         frame.lost.update(filterfalse(run.lists.searchable(present).find, absent))
+    only_routes = node.built_in_type in ("decision", "route") and inputs.has_batches
+    if (
+        only_routes
+        and node.output.mode is OutputMode.REPLACE
+        and node.on_error is not OnError.CONTINUE
+    ):
+        divided = tuple(chain(passing, *waiting.values()))
+        frame.divided = divided if count_documents(divided) == inputs.count else ()
     sequence.inner = frame
     _start_next_path(run, frame)
 
@@ -385,13 +394,14 @@ def _complete(run: Run, block: Scope) -> None:
         return
     if isinstance(block, Try) and block_results.into_field(block.node):
         block.outputs = block_results.with_result(run, block, _remaining_inputs(run, block))
-    in_doubt_branches.record_block_in_timeline(run, block, count_documents(block.outputs))
+    in_doubt_branches.record_block_in_timeline(run, block, block.outputs.count)
     if run.facts.part_of and block.sequence.parent is None:
         run.lost |= block.lost.ids
     if _is_unordered(block):
         run.progress.results += 1  # the next owner may see a different completion order
     if isinstance(block, Paths) and not keeps_order((block.node,)):
-        run.complete_in_order(block.sequence, block.outputs)
+        is_unchanged = block.divided and are_same_batches(block.divided, block.outputs.items)
+        run.complete_in_order(block.sequence, block.inputs if is_unchanged else block.outputs)
     elif block.inputs.count == block.sequence.count or _is_unordered(block):
         run.complete(block.sequence, block.outputs)  # keep the order that its steps produced
     else:

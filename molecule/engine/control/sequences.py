@@ -57,7 +57,7 @@ def advance(run: Run, sequence: Sequence) -> None:
     depth = sequence.unmatched_depth
     if depth is not None and row_identity.start_matching(run, sequence, depth):
         return
-    is_loose = len(sequence.documents) > 1 and _is_loose(run, sequence)
+    is_loose = len(sequence.documents.items) > 1 and _is_loose(run, sequence)
     # Only an execution that has had a long list has progress.
     if is_loose or (
         run.load is not None and (sequence.documents.has_batches or len(run.roots) > 1)
@@ -68,10 +68,11 @@ def advance(run: Run, sequence: Sequence) -> None:
             return
         if sequence.documents and sequence.first == sequence.documents[0].id:
             sequence.first = next(run.lists.ids(sequence.documents))
-    error_catching.remove_failed(run, sequence)
-    if not sequence.documents:
+    if sequence.parent is not None:
+        error_catching.remove_failed(run, sequence)
+    if not sequence.documents.items:
         empty_lists.apply_when_empty(run, sequence)
-    if sequence.index >= len(sequence.steps) or not sequence.documents:
+    if sequence.index >= len(sequence.steps) or not sequence.documents.items:
         _end(run, sequence)
         return
     if in_doubt_branches.must_wait_for_detached(run, sequence):
@@ -133,7 +134,7 @@ def _is_loose(run: Run, sequence: Sequence) -> bool:
 def _start_local(run: Run, sequence: Sequence, node: StepNode) -> None:
     """Start a step on documents in memory. Any batches between them bypass the step."""
     frame, is_block = Local(sequence, node), node.spec.per.startswith("block")
-    for place, document in enumerate(sequence.documents):
+    for place, document in enumerate(sequence.documents.items):
         wanted = not is_batch(document) and step_contexts.should_run(run, sequence, node, document)
         if is_block and wanted is True:
             wanted = block_results.check_input(node, document) or True
@@ -190,13 +191,14 @@ def on_step_ran(run: Run, frame: Local, event: StepRan) -> None:
         frame.refused |= {places[row.document.id]: row.failure for row in reversed(event.rejected)}
         frame.refused = dict(sorted(frame.refused.items()))
         frame.chosen = [place for place in frame.chosen if place not in frame.refused]
-    if any(isinstance(outcome, Pause) for outcome in event.outcomes):
+    others = [outcome for outcome in event.outcomes if not isinstance(outcome, tuple)]
+    if others and any(isinstance(outcome, Pause) for outcome in others):
         # The timeline entry is written when the documents continue.
         waits.start(run, frame, _outcomes_by_index(frame, event.outcomes))
         return
     ignored = step_outcomes.respond(run, event.answers) if event.answers else ()
     _record_in_timeline(run, frame, event, "\n".join((*event.notes, *ignored)))
-    if any(isinstance(outcome, EndExecution) for outcome in event.outcomes):
+    if others and any(isinstance(outcome, EndExecution) for outcome in others):
         early_return.stop(run, frame.sequence)
         return
     _apply_outcomes(run, frame, event.outcomes)
@@ -206,15 +208,19 @@ def _record_in_timeline(run: Run, frame: Local, event: StepRan | None, detail: s
     """Add the step's timeline entry with its first error, which may come from `when`."""
     results = event.outcomes if event is not None else ()
     duration_us = event.duration_us if event is not None else 0
-    all_outcomes = (*results, *frame.refused.values())
-    failure = next((outcome for outcome in all_outcomes if isinstance(outcome, Failure)), None)
+    failure, output_count = None, 0
+    for outcome in (*results, *frame.refused.values()):
+        if isinstance(outcome, tuple):
+            output_count += len(outcome)
+        elif failure is None and isinstance(outcome, Failure):
+            failure = outcome
     note = StepNote(
         frame.node.path,
         frame.node.type,
         run.now_ms - duration_us // 1000,
         duration_us,
         len(frame.chosen) + len(frame.refused),
-        sum(len(outcome) for outcome in results if isinstance(outcome, tuple)),
+        output_count,
         error=failure.message if failure else "",
         error_code=failure.code if failure else "",
         detail=detail,
@@ -235,10 +241,10 @@ def may_continue(run: Run, sequence: Sequence) -> bool:
 def _run_step(run: Run, frame: Local) -> None:
     sequence, node = frame.sequence, frame.node
     call = variable_access.next_call(run, node)
-    documents = tuple(sequence.documents[place] for place in frame.chosen)
+    documents = tuple(map(sequence.documents.items.__getitem__, frame.chosen))
     if node.spec.per == "list":
         place = step_contexts.NameResolver(run, sequence)
-        each = tuple(place.names(document) for document in documents)
+        each = tuple(map(place.names, documents))
         rejects = error_catching.rejects_rows(sequence, node)
         contexts_of: tuple[StepContext, ...] = (
             StepContext(
@@ -258,7 +264,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
     by_index = _outcomes_by_index(frame, results)
     chosen = set(frame.chosen)
     is_plain = node.output.mode is OutputMode.REPLACE and not node.spec.returns
-    for place, document in enumerate(sequence.documents):
+    for place, document in enumerate(sequence.documents.items):
         outcome = by_index.get(place)
         if is_plain and isinstance(outcome, tuple) and len(outcome) == 1:
             (only,) = outcome

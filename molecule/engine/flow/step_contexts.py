@@ -46,8 +46,9 @@ class NameResolver:
     """Resolves expression variables for the documents at one step, caching what they share."""
 
     def __init__(self, run: Run, sequence: Sequence) -> None:
-        compensation = enclosing_compensation(sequence)
-        rounds = iterations_at(run, sequence)
+        is_nested = sequence.parent is not None
+        compensation = enclosing_compensation(sequence) if is_nested else None
+        rounds = iterations_at(run, sequence) if is_nested else run.parent_context.rounds
         self._facts, self._is_redrive = run.facts, run.is_redrive
         self._execution = run.bound_execution
         if rounds:

@@ -1,6 +1,6 @@
 """Events that the shell reports to the interpreter about one execution.
 
-Each event is a frozen class. Timestamps are cluster time in milliseconds. `call` and `timer` are
+An event is never changed. Timestamps are cluster time in milliseconds. `call` and `timer` are
 the numbers from the matching instruction. Results may arrive in any order, each at most once.
 """
 
@@ -48,7 +48,7 @@ class StoredSignal:
     """The result documents, if the signal reports the completion of another execution."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Started:
     """The attempt starts, with the input and the state left by earlier owners.
 
@@ -74,7 +74,7 @@ class Started:
     """Whether an earlier owner may have sent requests after the last checkpoint."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class StepRan:
     """`RunStep` finished, with one outcome per document, or a single one for a list step.
 

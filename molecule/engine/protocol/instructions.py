@@ -1,6 +1,7 @@
 """Instructions that the interpreter returns and the shell carries out for one execution.
 
-Each instruction is a frozen class, and the shell has one `match` over `Instruction`.
+The shell has one `match` over `Instruction`, and never changes one. The classes that every
+execution needs are not frozen, because that would make them several times slower to create.
 
 Invariant: a `once` request is performed only after the `Commit` with its intent was acknowledged.
 """
@@ -47,7 +48,7 @@ class SignalCheck:
     known: int
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class StepNote:
     """The timeline entry for one run of a step."""
 
@@ -167,7 +168,7 @@ class Confirmed:
     how: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class RunStep:
     """Run a local step: `process` for each document and its context, or `process_list` for all.
 
@@ -316,7 +317,7 @@ class StartTimer:
     delay_ms: int
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Finish:
     """End the attempt; no further instructions follow.
 

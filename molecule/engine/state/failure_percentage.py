@@ -4,10 +4,11 @@ A failed document is a share of the longest list that it was part of: the input,
 earlier step such as `split`. A step that combines documents starts again with its own output.
 """
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from fractions import Fraction
+from functools import partial
 from typing import Any
 
 from molecule.definition.process.model import StepNode
@@ -17,9 +18,9 @@ from molecule.definition.process.model import StepNode
 class FailureShare:
     """The number of documents that each step has output and has failed, by step path."""
 
-    output: Counter[str] = field(default_factory=Counter)
-    failed: Counter[str] = field(default_factory=Counter)
-    unread: Counter[str] = field(default_factory=Counter)
+    output: dict[str, int] = field(default_factory=partial(defaultdict, int))
+    failed: dict[str, int] = field(default_factory=partial(defaultdict, int))
+    unread: dict[str, int] = field(default_factory=partial(defaultdict, int))
     """The records that each step could not parse. They are part of its output, not its input."""
     records: int = 0
     """The most records that one request is known to have had."""
@@ -39,14 +40,14 @@ class FailureShare:
         Failures without a step, as in a checkpoint of an earlier release, count against the inputs.
         """
         inputs = max(inputs, 1)
-        without_step = failed - self.failed.total() - self.unread.total()
+        without_step = failed - sum(self.failed.values()) - sum(self.unread.values())
         share = Fraction(without_step, inputs) + self._share(steps, inputs, inputs)
         return failed / share if share else Fraction(inputs)
 
     def _share(self, steps: Iterable[StepNode], inputs: int, longest: int) -> Fraction:
         share = Fraction()
         for step in steps:
-            share += Fraction(self.failed[step.path], longest)
+            share += Fraction(self.failed.get(step.path, 0), longest)
             for inner in (
                 *step.paths.values(),
                 step.undo,
@@ -56,7 +57,7 @@ class FailureShare:
             if step.path in self.output:
                 combines = any(s.spec.per == "list" and not s.spec.keeps for s in step.all_steps())
                 longest = max(inputs if combines else longest, self.output[step.path])
-            share += Fraction(self.unread[step.path], longest)
+            share += Fraction(self.unread.get(step.path, 0), longest)
         return share
 
     def encode(self) -> dict[str, Any]:
@@ -70,7 +71,7 @@ class FailureShare:
 
     def add(self, encoded: Mapping[str, Any]) -> None:
         """Add counts that `encode` returned."""
-        self.output.update(dict(encoded["output"]))
-        self.failed.update(dict(encoded["failed"]))
-        self.unread.update(dict(encoded.get("unread", ())))
+        for name in ("output", "failed", "unread"):
+            for step, count in encoded.get(name, ()):
+                getattr(self, name)[step] += count
         self.note_records(encoded.get("records", 0))

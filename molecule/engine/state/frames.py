@@ -285,6 +285,8 @@ class Paths:
     """
     is_copy: bool = False
     """Whether this is a single-document copy on a detached branch. All blocks have this field."""
+    divided: tuple[Document, ...] = ()
+    """The batches of all paths, if they are just the input. Checkpoints do not keep them."""
 
 
 @dataclass(slots=True, eq=False)

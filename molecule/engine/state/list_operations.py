@@ -128,6 +128,8 @@ class Lists:
         """
         if inputs.count < 2 or not self._reads_rows(inputs, outputs):
             return document_lists.in_input_order(inputs.items, outputs)
+        if are_same_batches(inputs.items, outputs):
+            return outputs
         runs: list[SortedRun] = []
         is_unchanged = True
         for part, rows, keys in self._keyed(inputs, outputs):
@@ -192,6 +194,14 @@ class Lists:
                 keys = [last := (last if key == ABSENT else key) for key in keys]
             last = keys[-1]
             yield part, rows, keys
+
+
+def are_same_batches(first: Items, second: Items) -> bool:
+    """Return True if two lists are known to be equal without reading their rows."""
+    return len(first) == len(second) and all(
+        one is other or (is_batch(one) and one.properties is other.properties and one == other)
+        for one, other in zip(first, second, strict=True)
+    )
 
 
 IN_MEMORY: Final = Lists()

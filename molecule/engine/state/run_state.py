@@ -68,7 +68,7 @@ _DOCUMENT_BYTES: Final = 1_500
 """The approximate memory of an ordinary document."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class ExecutionFacts:
     """The properties of an execution that are the same in every attempt, such as its id and seed.
 
@@ -175,6 +175,7 @@ class Run:
     """
     may_repeat = False
     """Whether an earlier owner may have sent requests after its last checkpoint."""
+    parent_context = ParentContext()
     observer: StepObserver | None = None
     lists: Lists = IN_MEMORY
     """The operations on lists, which can read batches only inside `with_batches`."""
@@ -204,7 +205,6 @@ class Run:
         """The time up to which this attempt knows about every signal that has arrived."""
         self.signal_check_ms = 0
         """When to ask the cluster for new signals, or 0; see `operations/signal_checks.py`."""
-        self.parent_context = ParentContext()
         self.steps = _steps_to_run(process, facts)
         self.inputs: tuple[Document, ...] = ()
         self.instructions: list[Instruction] = []
@@ -303,7 +303,7 @@ class Run:
     def is_busy(self) -> bool:
         """Whether any work is in flight, about to be sent, or paused only briefly."""
         work = self.calls or self.waiting or self.continuations or self.after_commit
-        return bool(work) or self.has_short_wait()
+        return bool(work or (self.paused and self.has_short_wait()))
 
     @property
     def is_closing(self) -> bool:
@@ -413,7 +413,7 @@ class Run:
         if self.observer is not None:
             self.observer.step_completed(sequence.steps[sequence.index], documents, self.variables)
         if not self._is_counted_elsewhere(sequence):
-            self.count_output(sequence.steps[sequence.index], count_documents(documents))
+            self.failure_share.output[sequence.steps[sequence.index].path] += documents.count
         if self._sampled is not None:
             self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
         sources = self.process.definition.rereads.sources
@@ -574,9 +574,11 @@ class Run:
         Steps inside `verify` and in iterations beyond the limit are recorded only if they fail.
         Compensations are exempt from both limits.
         """
-        iterations_max = self.limits.timeline_iterations_max
-        is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
-        compensation = enclosing_compensation(sequence)
+        is_late, compensation = False, None
+        if sequence.parent is not None:
+            iterations_max = self.limits.timeline_iterations_max
+            is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
+            compensation = enclosing_compensation(sequence)
         if (node.config.in_verify or (is_late and compensation is None)) and not note.error:
             return
         if warning := self.warnings.pop(node.path, ""):
