@@ -218,6 +218,8 @@ def _pad(length_max: int, text: str, width: int, filler: str = " ") -> str:
 
 
 def _number(value: Any) -> float:
+    if type(value) is str and len(value) < 10 and value.isascii() and value.isdigit():
+        return int(value)
     if type(value) is str and not _SHORT_NUMBER.fullmatch(value):
         raise Unsupported
     return number(float(value))

@@ -19,6 +19,8 @@ _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
 }
 """The start of a field that needs escaping, for each value of `layout.escape_formulas`."""
 _MAY_START_FORMULA: Final = re.compile(r"\0[-+=@ \t\r\n]")
+_FORMULA_STARTS: Final = frozenset(map(str.encode, "-+=@ \t\r\n"))
+_BLANK_STARTS: Final = frozenset({b"", b" ", b"\t", b"\x1a"})
 
 
 class _RowBuffer:
@@ -75,12 +77,43 @@ def format_csv_rows(names: Sequence[str], rows: Rows, layout: CsvLayout) -> str:
     if rows.columns is None or layout.kinds or not layout.quote:
         return format_csv(names, rows.values(), layout)
     absent, types = Column([None] * len(rows)), FieldTypes(layout)
-    fields = [_texts(rows.columns.get(name, absent), types) for name in names]
+    columns = [rows.columns.get(name, absent) for name in names]
+    if any(column.is_arrow for column in columns) and (text := _with_arrow(columns, layout)):
+        return text
+    fields = [_texts(column, types) for column in columns]
     may_be_blank = not any(all(map(str.strip, texts, repeat(" \t\x1a"))) for texts in fields)
     if may_be_blank:
         return format_csv(names, rows.values(), layout)
     lines = zip(*(_escaped(texts, layout) for texts in fields), strict=True)
     return layout.line_end.join(map((layout.delimiter or ",").join, lines)) + layout.line_end
+
+
+def _with_arrow(columns: Sequence[Column], layout: CsvLayout) -> str | None:
+    """Format columns without an object for each plain field. Return None if a row may be blank."""
+    from molecule.model.encoding.arrow_arrays import characters, joined, pa, pc, text
+
+    types, delimiter, arrays = FieldTypes(layout), layout.delimiter or ",", []
+    marks = [mark.encode() for mark in f"{delimiter}{layout.quote}{_CRLF}"]
+    has_content = False
+    for column in columns:
+        if column.is_arrow and column.kind is not Kind.ANY:
+            array = column.array.cast(pa.string()).fill_null(text(types.format(None, None)))
+        else:
+            try:
+                array = pa.array(_texts(column, types), pa.string())
+            except UnicodeEncodeError:
+                return None
+        starts = set(pc.unique(pc.binary_slice(array.cast(pa.binary()), 0, 1)).to_pylist())
+        has_content = has_content or starts.isdisjoint(_BLANK_STARTS)
+        if starts & _FORMULA_STARTS or any(map(characters(array).__contains__, marks)):
+            distinct = array.dictionary_encode()
+            escaped = _escaped(distinct.dictionary.to_pylist(), layout)
+            array = pa.array(escaped, pa.string()).take(distinct.indices)
+        arrays.append(array)
+    if not has_content:
+        return None
+    lines = pc.binary_join_element_wise(*arrays, text(delimiter))
+    return joined(lines, layout.line_end).decode() + layout.line_end
 
 
 def _texts(column: Column, types: FieldTypes) -> list[str]:

@@ -10,6 +10,7 @@ from molecule.component.formats.layouts import CsvLayout, read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, RecordBlock
 from molecule.component.formats.streaming.long_files import read_long
+from molecule.model.encoding.arrow_columns import as_arrow
 from molecule.model.encoding.row_batches import Rows
 
 REGULAR = ["a", "é", "", " ", "\xa0", " b\x1f", "NA", '"a,b"', '"say ""x"""', '""', "\\", "\0"]
@@ -75,4 +76,7 @@ def test_columns_are_written_like_rows():
         )
         values, names = [{"a": pick(cells), "b": pick(cells)} for _ in "xy"], pick(["a", "bca"])
         expected = format_csv(names, values, layout)
-        assert format_csv_rows(names, Rows.of_values(values), layout) == expected
+        rows = Rows.of_values(values)
+        assert format_csv_rows(names, rows, layout) == expected
+        in_arrow = rows.with_columns({name: as_arrow(one) for name, one in rows.fields().items()})
+        assert format_csv_rows(names, in_arrow, layout) == expected
