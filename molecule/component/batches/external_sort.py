@@ -17,6 +17,7 @@ from molecule.expression.expression import NOTHING
 from molecule.model.encoding import payload
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.exact_equality import is_identical
 from molecule.model.field_types import unnest
 
 Record = tuple[Any, ...]
@@ -124,7 +125,9 @@ def document_fields(rows: Rows) -> tuple[list[Any], ...]:
 
 
 def _with_metadata(rows: Rows, media_types: Record, properties: Record) -> Rows:
-    if media_types.count(media_types[0]) == properties.count(properties[0]) == len(rows):
+    first = properties[0]
+    are_equal = media_types.count(media_types[0]) == properties.count(first) == len(rows)
+    if are_equal and (not first or all(is_identical(one, first) for one in properties)):
         return replace(rows, media_type=media_types[0], properties=properties[0])
     return replace(rows, own=Column(list(map(list, zip(media_types, properties, strict=True)))))
 

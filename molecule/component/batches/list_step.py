@@ -10,6 +10,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.exact_equality import is_identical
 
 
 class BatchListStep(ABC):
@@ -58,11 +59,11 @@ def _runs(documents: Sequence[Document], context: StepContext) -> Iterator[tuple
     for index in range(1, len(documents)):
         shared, names = context.names_of(start), context.names_of(index)
         first, properties = documents[start].properties, documents[index].properties
-        if properties == first:
-            is_alike = names is shared or names == shared
+        if is_identical(properties, first):
+            is_alike = is_identical(names, shared)
         else:
             derived = shared.with_properties(first), shared.with_properties(properties)
-            is_alike = derived == (shared, names)
+            is_alike = is_identical(derived, (shared, names))
         if not is_alike:
             yield start, index
             start = index

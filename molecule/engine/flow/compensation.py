@@ -35,6 +35,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.exact_equality import is_identical
 
 _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 
@@ -81,7 +82,8 @@ def _pin_parent(run: Run, sequence: Sequence, document: Document) -> str:
         if parent is not None:
             firsts = (registry.first(name) for registry in around)
             is_plain = all(
-                candidate is None or candidate.value == parent.value for candidate in firsts
+                candidate is None or is_identical(candidate.value, parent.value)
+                for candidate in firsts
             )
             return "" if is_plain else run.parents.add_unique(parent)
     return ""

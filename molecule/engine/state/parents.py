@@ -7,6 +7,7 @@ from molecule.engine.lists.list_writer import BatchAccess
 from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.packed_documents import PackedDocuments
 from molecule.model.document import Document, is_batch
+from molecule.model.exact_equality import is_identical
 from molecule.model.naming.ids import DocumentId
 
 
@@ -106,7 +107,7 @@ class Parents:
         while True:
             name = DocumentId(f"{document.id}~{number}")
             existing = self._by_id.get(name)
-            if existing is None or existing.value == document.value:
+            if existing is None or is_identical(existing.value, document.value):
                 self.add_if_absent(replace(document, id=name))
                 return name
             number += 1

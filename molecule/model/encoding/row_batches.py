@@ -17,6 +17,7 @@ import orjson
 from molecule.model.document import Batch, Document
 from molecule.model.encoding.columns import Column, Kind, Selection
 from molecule.model.errors import DamagedData
+from molecule.model.exact_equality import is_identical
 from molecule.model.field_types import (
     NO_TYPES,
     FieldTypes,
@@ -73,7 +74,7 @@ class Rows:
         )
         rows = rows.with_ids([document.id for document in documents])
         if all(
-            item.properties == head.properties and item.media_type == head.media_type
+            is_identical(item.properties, head.properties) and item.media_type == head.media_type
             for item in documents
         ):
             return replace(rows, media_type=head.media_type, properties=head.properties)
@@ -100,7 +101,7 @@ class Rows:
         else:
             rows = rows.with_ids([name for part in parts for name in part.document_ids()])
         shared = (None, head.media_type, head.properties)
-        if all((part.own, part.media_type, part.properties) == shared for part in parts):
+        if all(is_identical((one.own, one.media_type, one.properties), shared) for one in parts):
             return replace(rows, media_type=head.media_type, properties=head.properties)
         own = [
             part.own or Column([[part.media_type, part.properties]] * len(part)) for part in parts

@@ -22,6 +22,7 @@ from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.exact_equality import ExactKey
 from molecule.worker.runtime import component_calls
 
 _DOCUMENTS_PER_CALL: Final = 1_024
@@ -37,8 +38,8 @@ def contexts(item: RunBatches, documents: Sequence[Document]) -> list[StepContex
     """Return the context of each document."""
     result: list[StepContext] = []
     if item.names_of is None:
-        for properties, group in groupby(documents, lambda document: document.properties):
-            result += [context_for(item.context, properties)] * len(list(group))
+        for key, group in groupby(documents, lambda document: ExactKey(document.properties)):
+            result += [context_for(item.context, key.value)] * len(list(group))
         return result
     for names in map(item.names_of, documents):
         is_same = result and result[-1].names is names

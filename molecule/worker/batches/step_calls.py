@@ -21,6 +21,7 @@ from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
+from molecule.model.exact_equality import ExactKey
 from molecule.worker.batches import row_steps
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.list_claims import ListClaims
@@ -97,9 +98,9 @@ class _ListCall:
             for _, group in groupby(rows.documents(), self._context_key):
                 yield Rows.of_documents(list(group))
 
-    def _context_key(self, document: Document) -> tuple[object, ...]:
+    def _context_key(self, document: Document) -> ExactKey:
         names_of = self._item.names_of
-        return document.media_type, document.properties, names_of and names_of(document)
+        return ExactKey((document.media_type, document.properties, names_of and names_of(document)))
 
     def context(self, rows: Rows) -> StepContext:
         """Return the context of a part that `batches` has yielded."""

@@ -14,6 +14,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import is_batch
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.exact_equality import is_identical
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.row_steps import context_for
@@ -102,7 +103,7 @@ def _prepare_each(
         if write.names_of is not None:
             names = write.names_of(document)
             context = context if names is context.names else replace(context, names=names)
-        elif document.properties != properties:
+        elif not is_identical(document.properties, properties):
             properties = document.properties
             context = context_for(write.context, properties)
         try:
