@@ -1,6 +1,7 @@
 """Column names, widening and precision in SQL writes, against real databases."""
 
 import itertools
+from datetime import UTC, datetime
 from decimal import Decimal
 
 import pytest
@@ -199,3 +200,29 @@ async def test_a_copied_column_takes_a_late_value_without_its_type(db):
         (1, typed["day"], typed["at"], b"\0\xff"),
         (2, "never", "soon", None),
     ]
+
+
+@pytest.mark.parametrize("batches", [True, False])
+@pytest.mark.parametrize(
+    "write",
+    [
+        "type: sql.upsert, table: t, match: id",
+        "type: sql.execute, statement: 'INSERT INTO t VALUES (:i, :a)', parameters: {i: id, a: at}",
+    ],
+)
+async def test_a_column_without_a_zone_keeps_the_instant(db, write, batches):
+    await db.run("DROP TABLE t")
+    await db.run("CREATE TABLE t (id int PRIMARY KEY, at timestamp(6))")
+    times = ["03-01T01:00:00.25+02:00", "02-28T19:30:00.25-03:30", "02-28T23:00:00.25Z"]
+    given = [{"id": n, "at": f"2026-{at}"} for n, at in enumerate(times)]
+    assert (await db.load(write, given, batches=batches).outcome()).error == ""
+    stored = [datetime.fromisoformat(str(at)) for (at,) in await db.run("SELECT at FROM t")]
+    expected = datetime(2026, 2, 28, 23, 0, 0, 250_000, UTC)
+    assert [at.replace(tzinfo=at.tzinfo or UTC) for at in stored] == [expected] * 3
+
+
+@pytest.mark.parametrize("value", ["1,5", "abc"])
+async def test_a_column_that_does_not_widen_names_the_fix(db, value):
+    given = [{"id": 1, "n": 1}, {"id": 2, "n": value}]
+    outcome = await db.load("type: sql.upsert, table: t, match: id, create: true", given).outcome()
+    assert "change the type of n in the database" in outcome.error

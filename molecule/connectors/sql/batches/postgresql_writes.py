@@ -21,7 +21,11 @@ from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
-from molecule.connectors.sql.dialects.postgresql.values import INTEGER_TYPES, as_text
+from molecule.connectors.sql.dialects.postgresql.values import (
+    INTEGER_TYPES,
+    as_text,
+    may_have_offsets,
+)
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
@@ -333,7 +337,7 @@ class PostgresqlWriter(TableWriter):
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:
     if column.kind is Kind.TEXT:
-        return not type_.is_json
+        return not (type_.is_json or (type_.name == "timestamp" and may_have_offsets(column)))
     if type_.name not in _DIGITS_AS_WRITTEN:
         return column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES
     if type_.name in ("text", "varchar"):  # JSON and `str` spell small floats differently.

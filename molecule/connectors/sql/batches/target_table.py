@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -97,6 +98,7 @@ class TargetTable:
         self, client: Sql, call: CallContext, rows: Rows
     ) -> AsyncIterator[TableWrite]:
         """Start a write transaction, after changing the table as far as the step allows."""
+        plan = _Plan({})
         try:
             async with client.write_transaction(call) as connection:
                 plan = await self._plan(client, connection, call, rows)
@@ -110,9 +112,8 @@ class TargetTable:
                 plan = await self._plan(client, connection, call, Rows(0))
                 yield self._write(client, connection, plan, notes)
         except StepError as error:
-            if len(rows) == 1:
-                raise tables.with_column(error, rows.values()[0]) from error.__cause__
-            raise
+            named = tables.with_column(error, rows.values()[0]) if len(rows) == 1 else error
+            raise _with_widening_fix(named, plan) from error.__cause__
 
     def _write(
         self, client: Sql, connection: "AsyncConnection", plan: _Plan, notes: Sequence[str]
@@ -233,6 +234,24 @@ def rows_of(body: Any, types: FieldTypes) -> Rows:
     """Return the row or the list of rows of one document's request."""
     listed = body if isinstance(body, list) else [body]
     return Rows(len(listed), whole=Column(listed, declared=nest(types)))
+
+
+def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
+    """Explain why a step that widens columns has left the column of a refused value as it is."""
+    if plan.editor is None:
+        return error
+    if refused := refused_rows(error):
+        return refuse_rows({row: _with_widening_fix(one, plan) for row, one in refused.items()})
+    name = error.facts.get("column") or error.facts.get("field")
+    if error.error_code not in ("value", "data") or name not in plan.columns or name in plan.own:
+        return error
+    return StepError(
+        f"{error.message}. Columns that you or release 0.4.0 created do not widen: if the value "
+        f"is right, change the type of {name} in the database",
+        error_class=error.error_class,
+        error_code=error.error_code,
+        **error.facts,
+    )
 
 
 async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> list[str]:

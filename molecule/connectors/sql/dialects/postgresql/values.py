@@ -1,16 +1,29 @@
 """Convert document values to the text that PostgreSQL parses for each type."""
 
+import re
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
-from molecule.connectors.sql.dialects.value_conversion import json_text, to_decimal, to_integer
+from molecule.connectors.sql.dialects.value_conversion import (
+    excerpt,
+    json_text,
+    mismatch,
+    to_decimal,
+    to_integer,
+)
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import ExactNumber
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
 _LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
 """The types that are written as lists of numbers, and how deeply those lists are nested."""
+_WITH_OFFSET: Final = re.compile(
+    r"(.*[\dT ]\d:\d\d|.*T\d{4,6})([.,]\d+)? ?([+-])(\d\d?(?::?\d\d){0,2})"
+)
+_OFFSET_AT_END: Final = re.compile(rb'[+-](?!00:00")[\d:]+ *"')
 
 
 def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
@@ -54,7 +67,27 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
-    return text
+    return _in_utc(name, text) if type_.name == "timestamp" else text
+
+
+def may_have_offsets(column: Column) -> bool:
+    """Return False if no string of a column ends in an offset from UTC."""
+    return _OFFSET_AT_END.search(column.json) is not None
+
+
+def _in_utc(name: str, text: str) -> str:
+    """Apply a timestamp's offset, which PostgreSQL would ignore. All fractional digits are kept."""
+    match = _WITH_OFFSET.fullmatch(text.strip())
+    if match is None or not match[4].strip("0:"):
+        return text
+    local, fraction, sign, offset = match.groups("")
+    try:
+        instant = datetime.fromisoformat(local + sign + offset.zfill(2)).astimezone(UTC)
+    except (ValueError, OverflowError):
+        problem = f"{excerpt(text)!r} has an offset that cannot be converted to UTC"
+        fix = "; pass a valid ISO 8601 timestamp, or use a timestamptz column"
+        raise mismatch(name, problem, "timestamp", fix) from None
+    return instant.replace(tzinfo=None).isoformat() + fraction.replace(",", ".")
 
 
 def _array_text(name: str, items: list[Any], element: PostgresqlType) -> str:
