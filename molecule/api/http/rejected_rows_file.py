@@ -4,6 +4,7 @@ import gzip
 import heapq
 import io
 import re
+import weakref
 from codecs import BOM_UTF8
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
@@ -13,23 +14,27 @@ from typing import Any, Final
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.writing import format_csv
 from molecule.model.encoding import lossless_json
+from molecule.model.errors import Unavailable
+from molecule.scratch_files import EncryptedFile, FileHandle
 
 _COLUMNS: Final = ("record_number", "step", "error_code", "reason", "dead_letter")
 _POSITION: Final = re.compile(r"(?:.*\.)?([0-9]{1,18})")
 """A document id that ends in the document's zero-based position among its siblings."""
 _LAYOUT: Final = CsvLayout(escape_formulas="strict")
 _CHUNK_ROWS: Final = 1_000
+_MEMORY_BYTES_MAX: Final = 32 << 20
+"""Runs beyond this size are kept in a temporary file."""
 
 _Order = list[list[int | str]]
 
 
 class RejectedRowsFile:
-    """Collects pages of dead letters as sorted, compressed runs, and merges them into a file."""
+    """Collects pages of dead letters as sorted, compressed runs, and merges them once."""
 
     def __init__(self) -> None:
-        self.size_bytes = 0
-        """The memory that the runs take."""
-        self._runs: list[bytes] = []
+        self._size_bytes = 0
+        self._runs: list[Iterator[Any]] = []
+        self._file: EncryptedFile | None = None
         self._first_uses: dict[str, tuple[_Order, int]] = {}
         """The earliest row that has each field, and the field's position in that row."""
 
@@ -42,8 +47,26 @@ class RejectedRowsFile:
             for position, name in enumerate(_fields(record["row"])):
                 if name not in first_uses or order < first_uses[name][0]:
                     first_uses[name] = (order, position)
-        self._runs.append(gzip.compress(_lines(entries), 1))
-        self.size_bytes += len(self._runs[-1])
+        self._runs.append(_read_run(self._store(gzip.compress(_lines(entries), 1)), len(entries)))
+
+    def _store(self, run: bytes) -> io.BytesIO | FileHandle:
+        """Return a reader at the start of the run."""
+        self._size_bytes += len(run)
+        if self._size_bytes <= _MEMORY_BYTES_MAX:
+            return io.BytesIO(run)
+        try:
+            if self._file is None:
+                self._file = EncryptedFile()
+                # A client may abandon the download before its first byte.
+                weakref.finalize(self, self._file.close)
+            reader = FileHandle(self._file)
+            self._file.write(reader.seek(0, io.SEEK_END), run)
+        except OSError as error:
+            raise Unavailable(
+                f"cannot sort the rejected rows in a temporary file: {error.strerror or error}; "
+                "free some space, or set TMPDIR for the node to a folder on a larger disk"
+            ) from None
+        return reader
 
     def json_lines(self) -> Iterator[bytes]:
         """Yield one line per rejected row, with the row itself in the field `row`."""
@@ -61,7 +84,7 @@ class RejectedRowsFile:
             yield text.removeprefix(header).encode(errors="backslashreplace")
 
     def _chunks(self) -> Iterator[list[dict[str, Any]]]:
-        merged = heapq.merge(*map(_read_run, self._runs), key=itemgetter(0))
+        merged = heapq.merge(*self._runs, key=itemgetter(0))
         while records := [record for _, record in islice(merged, _CHUNK_ROWS)]:
             yield records
 
@@ -70,9 +93,9 @@ def _lines(values: Iterable[Any]) -> bytes:
     return b"".join(lossless_json.dumps(value) + b"\n" for value in values)
 
 
-def _read_run(run: bytes) -> Iterator[Any]:
-    with gzip.open(io.BytesIO(run)) as lines:
-        yield from map(lossless_json.loads_stored, lines)
+def _read_run(reader: io.BytesIO | FileHandle, count: int) -> Iterator[Any]:
+    with gzip.open(reader) as lines:
+        yield from map(lossless_json.loads_stored, islice(lines, count))
 
 
 def _fields(value: Any) -> dict[str, Any]:

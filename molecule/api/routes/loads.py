@@ -21,8 +21,6 @@ from molecule.model.responses.monitoring import ExecutionProgress
 
 _FORMAT: Final = (Parameter("format", "`csv` (default) or `jsonl` for JSON Lines."),)
 _MEDIA_TYPES: Final = {"csv": "text/csv", "jsonl": "application/x-ndjson"}
-_FILE_MIB_MAX: Final = 128
-"""Bounds the gateway's memory, because the rows are sorted and the CSV header needs them all."""
 
 
 def router(api: ApiContext) -> APIRouter:
@@ -82,12 +80,6 @@ async def _read_file(
                 "repeat the request at the site"
             )
         await asyncio.to_thread(file.add, page["items"])
-        if file.size_bytes > _FILE_MIB_MAX << 20:
-            raise InvalidInput(
-                f"the dead letters of {execution} exceed {_FILE_MIB_MAX} MiB when compressed, "
-                "the limit for one file; list them with "
-                f"`molecule deadletter list --execution {execution}`"
-            )
         if not page["next"]:
             return file.csv() if form == "csv" else file.json_lines()
         query = {"cursor": page["next"]}

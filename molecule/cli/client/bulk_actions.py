@@ -6,6 +6,7 @@ Interrupting the command leaves the action running, and its ID has already been 
 
 import contextlib
 import secrets
+import sys
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
 from molecule.cli.client.polling import pause
 from molecule.client import routes
+from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX
 
 if TYPE_CHECKING:
     from molecule.model.responses.bulk_actions import BulkShape
@@ -111,7 +113,7 @@ def run_bulk_action(
     body: dict[str, Any] = {"action": action, "filter": dict(filters), "rate": bulk_options.rate}
     body |= {"reason": reason, "options": dict(options or {})}
     if bulk_options.max:
-        body["max"] = bulk_options.max
+        body["max"] = min(bulk_options.max, ITEMS_MAX)
     with shared.cluster() as cluster:
         plan_request = routes.START_BULK_ACTION.request(
             f"plan bulk {action}", body={**body, "plan": True}
@@ -125,24 +127,67 @@ def run_bulk_action(
             return ExitCode.DONE
         for effect in planned["effects"]:
             output.print_status(f"- {effect}")
+        total = _total(action, planned, bulk_options)
+        count = output.pluralize(total or planned["matching"], "item")
         confirm(
-            f"{action.capitalize()} {output.pluralize(planned['items'], 'item')}?",
+            f"{action.capitalize()} {count}{'' if total else ' and all further matches'}?",
             assume_yes=bulk_options.yes,
         )
-        # The client chooses the ID, so a retry on another node refers to the same action.
-        name = f"{action}-{time.time_ns() // 1_000_000}-{secrets.token_hex(3)}"
         # Limit the action to the confirmed count, oldest first, to exclude items that arrived
         # since.
         body["max"] = planned["items"]
-        call = routes.START_BULK_ACTION.request(f"bulk {action}", body={**body, "id": name})
-        progress = cluster.request(call).value
-        output.print_status(
-            f"started {name} in the background; follow it with: molecule bulk follow {name}"
-        )
-        if bulk_options.wait:
-            progress = follow_until_done(cluster, name)
+        progress = _start(cluster, body, waits=bulk_options.wait)
+        if total != planned["items"]:
+            progress = _run_remaining(cluster, body, progress, total or sys.maxsize)
+        elif total != bulk_options.max and planned.get("matching", 0) > planned["items"]:
+            output.print_status("more items match: repeat the command when this action has ended")
     output.show(progress, form=shared.output)
     return ExitCode.FAILED if progress["refused"] else ExitCode.DONE
+
+
+def _total(action: str, planned: "BulkShape", options: BulkOptions) -> int | None:
+    """Return how many items the command handles, or None for more than the plan has counted."""
+    if action not in DEAD_LETTER_ACTIONS or not options.wait or planned["items"] < ITEMS_MAX:
+        return planned["items"]
+    if planned.get("is_partial"):
+        return options.max or None
+    return min(planned["matching"], options.max or sys.maxsize)
+
+
+def _start(cluster: ClusterClient, body: Mapping[str, Any], *, waits: bool) -> "BulkShape":
+    # The client chooses the ID, so a retry on another node refers to the same action.
+    name = f"{body['action']}-{time.time_ns() // 1_000_000}-{secrets.token_hex(3)}"
+    call = routes.START_BULK_ACTION.request(f"bulk {body['action']}", body={**body, "id": name})
+    progress = cluster.request(call).value
+    output.print_status(
+        f"started {name} in the background; follow it with: molecule bulk follow {name}"
+    )
+    return follow_until_done(cluster, name) if waits else progress
+
+
+def _run_remaining(
+    cluster: ClusterClient, body: Mapping[str, Any], first: "BulkShape", total: int
+) -> "BulkShape":
+    """Run actions for the dead letters after the first action's; return the last, with totals.
+
+    A rejected dead letter stays open, so each action includes those that the previous one rejected.
+    """
+    # A redriven row that fails again is a new dead letter, which must not be redriven in turn.
+    until = min(first["begun_at_ms"], int(body["filter"].get("until", sys.maxsize)))
+    body = {**body, "filter": {**body["filter"], "until": str(until)}}
+    last, done = first, first["done"]
+    while last["state"] == "done" and last["items"] == ITEMS_MAX and done + last["refused"] < total:
+        if not last["done"]:
+            output.print_status("the oldest items were all rejected, so the others were not tried")
+            break
+        try:
+            last = _start(cluster, {**body, "max": min(total - done, ITEMS_MAX)}, waits=True)
+        except Failure as failure:
+            if failure.problem != "not_found":
+                raise
+            break
+        done += last["done"]
+    return {**last, "items": last["items"] - last["done"] + done, "done": done}
 
 
 @contextlib.contextmanager

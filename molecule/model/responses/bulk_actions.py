@@ -43,14 +43,15 @@ class BulkSample(TypedDict):
 class BulkShape(TypedDict):
     """A bulk action, or its preview if `plan` was set.
 
-    A preview has only `action`, `items`, `matching`, `kinds`, `samples` and `effects` (the possible
-    consequences). In a started action, `state` is `running`, `done` or `stopped`, and each item is
-    `done`, `refused` or still `open`.
+    A preview has only `action`, `items`, `matching`, `is_partial` (more may match), `kinds`,
+    `samples` and `effects` (the possible consequences). In a started action, `state` is `running`,
+    `done` or `stopped`, and each item is `done`, `refused` or still `open`.
     """
 
     action: Metadata[str]
     items: Metadata[int]
     matching: NotRequired[Metadata[int]]
+    is_partial: NotRequired[Metadata[bool]]
     kinds: NotRequired[list[BulkKind]]
     effects: NotRequired[Metadata[list[str]]]
     id: NotRequired[Metadata[str]]

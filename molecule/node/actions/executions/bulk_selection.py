@@ -225,12 +225,13 @@ def _add_match(selection: Selection, view: View, *, is_oldest: bool) -> None:
 
 def plan_view(action: str, selection: Selection, options: Mapping[str, Any]) -> View:
     """Return the plan that an operator reviews before starting the action."""
-    more = f"only the oldest {selection.matching} matches were counted: repeat this for the rest"
+    more = f"only the oldest {selection.matching} matches were counted, and there may be more"
     remainder = [more] if selection.is_partial else []
     names = ("process", "environment", "state", "step", "error_code")
     return {
         "action": action,
         "matching": selection.matching,
+        "is_partial": selection.is_partial,
         "items": len(selection.items),
         "kinds": [
             {**dict(zip(names, kind, strict=True)), "count": count}

@@ -3,6 +3,8 @@
 import json
 from typing import Any
 
+import pytest
+
 from molecule.model.errors import Conflict
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
@@ -108,3 +110,35 @@ def test_a_refusal_tells_what_to_agree_to(shell: Shell, service: FakeGatewayServ
     result = shell.run("deadletter", "redrive", "7.0")
     assert result.code == 1
     assert "it would happen again: pay" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("count", "stuck", "limit", "done"),
+    [
+        (25_000, 0, 0, 25_000),
+        (65_000, 3, 0, 64_997),
+        (65_000, 0, 12_000, 12_000),
+        (25_000, 10_000, 0, 0),
+    ],
+)
+def test_a_redrive_continues_past_one_bulk_action(shell, service, *, count, stuck, limit, done):
+    failed_at, act = [1] * count, service.act
+
+    async def act_and_fail_again(request, **options):
+        fields = json.loads(request.json)
+        until = int(fields["filter"].get("until", 99))
+        matching = sum(at < until for at in failed_at)
+        items = min(matching, fields.get("max") or matching, 10_000)
+        view = {"items": items, "matching": min(matching, 50_000), "is_partial": matching > 50_000}
+        view |= {"effects": [], "state": "done", "done": items - stuck, "refused": stuck}
+        if not fields["plan"]:
+            failed_at[stuck:] = failed_at[items:] + [9] * (items - stuck)
+            service.resources[f"bulk/{fields['id']}"] = view | {"begun_at_ms": 5}
+        service.resources["begin_bulk/"] = view
+        return await act(request, **options)
+
+    service.act = act_and_fail_again
+    flags = ("--execution", "e1", "--max", str(limit), "--yes", "-o", "json")
+    result = shell.run("deadletter", "redrive", *flags)
+    assert (json.loads(result.stdout)["done"], failed_at.count(9)) == (done, done)
+    assert result.code == int(stuck > 0)
