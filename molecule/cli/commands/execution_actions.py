@@ -4,7 +4,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from cyclopts import Parameter
 
@@ -22,6 +22,9 @@ from molecule.cli.commands.execution import app
 from molecule.client import routes
 from molecule.client.routes import Route
 from molecule.model.errors import Conflict
+
+if TYPE_CHECKING:
+    from molecule.model.responses.executions import Repeats
 
 Id = Annotated[
     str, Parameter(help="Execution ID. Omit it to act on all executions that match the filters.")
@@ -188,6 +191,9 @@ def retry(
 ) -> int:
     """Resubmit the input of a finished execution as a new execution.
 
+    If that would repeat a `once` effect of a failed execution, the new one continues at the failed
+    step instead. With --yes or --key, every step runs again.
+
     With filters instead of an ID, the matching failed executions are retried. An edited input gets
     new effect keys, so that no target ignores it as a duplicate.
     """
@@ -212,17 +218,42 @@ def retry(
         key=idempotency_key(key),
         is_key_generated=key is None,
     )
-    _warn_of_repeats(execution, shared, assume_yes=how.yes)
+    repeats = _read_repeats(execution, shared)
+    # A resume has its own idempotency key, so it could not honour `--key`.
+    if repeats and repeats.get("should_resume") and not how.yes and key is None:
+        _require_resumable(repeats, version, shared)
+        return resume(execution, version=version, plan=how.plan, reason=reason, shared=shared)
+    _warn_of_repeats(repeats, assume_yes=how.yes)
     replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE
 
 
-def _warn_of_repeats(execution: str, shared: CommonOptions, *, assume_yes: bool) -> None:
+def _read_repeats(execution: str, shared: CommonOptions) -> "Repeats | None":
     try:
-        repeats = shared.request(routes.GET_REPEATS.request(f"check {execution}", execution))
+        return shared.request(routes.GET_REPEATS.request(f"check {execution}", execution))
     except Failure:
-        return  # The retry itself reports what is wrong, and does not need this permission.
-    if repeats["steps"] and not repeats["compensated"]:
+        return None  # The retry itself reports what is wrong, and does not need this permission.
+
+
+def _require_resumable(repeats: "Repeats", version: str, shared: CommonOptions) -> None:
+    execution, steps = repeats["execution"], ", ".join(repeats["steps"])
+    body = {**non_empty(version=version), "plan": True}
+    call = routes.RESUME_EXECUTION.request(f"check {execution}", execution, body=body)
+    plan = shared.request(call)
+    if plan["refused"]:
+        raise Failure(
+            f"a retry of {execution} would repeat {steps}, which may already have had an effect",
+            why=f"it cannot continue at its failed step: {plan['refused']}",
+            hint=f"to run every step again: molecule execution retry {execution} --yes",
+        )
+    output.print_status(
+        f"continuing at step {plan['step']}, so that no completed request of {steps} is repeated; "
+        "with --yes, a retry runs every step again"
+    )
+
+
+def _warn_of_repeats(repeats: "Repeats | None", *, assume_yes: bool) -> None:
+    if repeats and repeats["steps"] and not repeats["compensated"]:
         output.print_status(
             f"warning: the retry repeats {', '.join(repeats['steps'])}, which may already have had "
             "an effect; `molecule execution resume` repeats no step that succeeded"

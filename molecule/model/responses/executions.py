@@ -196,12 +196,14 @@ class Repeats(TypedDict):
 
     Earlier and later attempts at the same input count too. A step whose requests were all refused
     is not listed. Unless `is_complete` is true, further steps may have had an effect. If any step
-    was `compensated`, a retry with the same effect keys is rejected.
+    was `compensated`, a retry with the same effect keys is rejected. `should_resume` means that
+    the execution failed after such a step, and is not a load, whose retry has its own safeguards.
     """
 
     execution: Metadata[str]
     steps: Metadata[list[str]]
     compensated: Metadata[list[str]]
+    should_resume: NotRequired[Metadata[bool]]
     is_complete: Metadata[bool]
 
 

@@ -126,8 +126,7 @@ class RetryBuilder:
             return
         attempts = await self._reads.executions.retries.attempts(original)
         past = await read_past_effects(self._reads.read, attempts.every)
-        has_read_list = past.expanded & _steps_with(traits, version_traits.MAY_LOAD)
-        if version_traits.LOADS not in traits and not has_read_list:
+        if not past.is_load(traits):
             return
         if past.is_complete:
             once &= past.once.keys()

@@ -4,13 +4,14 @@ Invariant: a `once` step counts unless the timeline proves that each of its requ
 never sent. If a timeline is incomplete, the result says so.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.model.effect import COMPENSATION_PREFIX, Effect
 from molecule.model.errors import NotFound
 from molecule.model.operations.executions import GET_TIMELINE
+from molecule.model.runtime.version_traits import LOADS, MAY_LOAD
 from molecule.node.operation_handlers import Read, View
 
 _NO_EFFECT: Final = frozenset({"failed_definitely", "verified_not_done", "not_done"})
@@ -33,6 +34,10 @@ class PastEffects:
     undone: dict[str, None] = field(default_factory=dict)
     parts: list[str] = field(default_factory=list)
     is_complete: bool = True
+
+    def is_load(self, traits: Collection[str]) -> bool:
+        """Return whether the executions read a list of rows, given their version's traits."""
+        return LOADS in traits or any(MAY_LOAD + step in traits for step in self.expanded)
 
     def add(self, execution: str, events: Iterable[View]) -> None:
         """Add the whole timeline of one execution."""

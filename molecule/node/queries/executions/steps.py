@@ -138,10 +138,14 @@ class StepQueries:
         execution = await self._executions.get(name, {})
         attempts = await self._executions.retries.attempts(execution)
         past = await read_past_effects(self._read_timeline, attempts.every)
+        version = self._state().versions.get((execution["process"], execution["version"]))
+        is_load = not execution.get("begins_at") and past.is_load(version.traits if version else ())
+        has_failed_midway = execution["state"] == "FAILED" and bool(past.once) and not past.undone
         return {
             "execution": name,
             "steps": list(past.once),
             "compensated": list(past.undone),
+            "should_resume": has_failed_midway and not is_load,
             "is_complete": past.is_complete,
         }
 

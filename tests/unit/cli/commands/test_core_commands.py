@@ -203,6 +203,22 @@ def test_retry_warns_only_of_possible_effects(
     assert (result.code, "the retry repeats pay" in result.stderr) == (0, bool(steps))
 
 
+@pytest.mark.parametrize(
+    ("flags", "refused", "started"),
+    [((), "", ["resume"]), ((), "it timed out", []), (("--yes",), "", ["retry"])],
+)
+def test_retry_repeats_a_once_effect_only_on_request(shell, service, flags, refused, started):
+    repeats = {"execution": "e7", "steps": ["pay"], "compensated": [], "should_resume": True}
+    service.resources["repeats/e7"] = repeats
+    service.resources["resume_execution/e7"] = {"refused": refused, "step": "send"}
+    result = shell.run("execution", "retry", "e7", *flags)
+
+    actions = [json.loads(call.json) for call in service.calls if hasattr(call, "action")]
+    resumes = ["resume" for fields in actions if not fields["plan"]]
+    assert resumes + ["retry" for call in service.calls if hasattr(call, "retry_of")] == started
+    assert (result.code, "retry e7 --yes" in result.stderr) == (int(not started), not started)
+
+
 def test_resolve_sends_the_answers(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["resolve/e1"] = an_execution(state="PENDING")
     result = shell.run(

@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
-import { ActionDialog, Button, Loaded, Notice } from "@/ui";
+import { ActionDialog, Button, Checkbox, Loaded, Notice } from "@/ui";
 import { formatList } from "@/ui/format";
 import { RepeatWarning } from "../detail/RepeatWarning";
 import { RetriedNotice } from "../detail/RetriedNotice";
@@ -17,6 +17,9 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
   const [key] = useState(() => crypto.randomUUID());
   const repeats = useRepeats(execution);
   const canResume = useResumePlan(execution).data?.refused === "";
+  const [mayRepeat, setMayRepeat] = useState(false);
+  const needsConsent = Boolean(repeats.data?.should_resume);
+  const isCompensated = Boolean(repeats.data?.compensated.length);
   async function retry(reason: string) {
     const submitted = await request("post", "/executions/{execution}/retry", {
       path: { execution: execution.id },
@@ -30,7 +33,7 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
     <ActionDialog
       label="Retry"
       title="Retry this execution?"
-      isBlocked={repeats.isPending || Boolean(repeats.data?.compensated.length)}
+      isBlocked={repeats.isPending || isCompensated || (needsConsent && !mayRepeat)}
       run={retry}
       done="Started a new execution."
       onClose={onClose}
@@ -66,6 +69,9 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
           )
         }
       </Loaded>
+      {needsConsent && (
+        <Checkbox label="Run every step again anyway" checked={mayRepeat} onChange={setMayRepeat} />
+      )}
     </ActionDialog>
   );
 }

@@ -100,6 +100,7 @@ async def test_only_a_possible_effect_is_a_repeat(
     )
     edit = await gateway.act("retry_edited", "e1", documents={}, plan=True)
     assert (await gateway.read("repeats", "e1"))["steps"] == steps
+    assert (await gateway.read("repeats", "e1"))["should_resume"] == bool(steps)
     assert len(bulk["effects"]) == len(edit["warnings"]) == len(steps)
 
     resumed = (await gateway.act("resume_execution", "e1"))["execution"]
@@ -161,6 +162,7 @@ async def test_a_load_is_not_retried_after_a_once_effect(node: OneNode, how: str
         node.state.versions[name] = replace(
             version, traits=("loads", "once_in_load:pay", "needs_reads:send")
         )
+    assert not (await gateway.read("repeats", "e1"))["should_resume"]
     if how != "sent":
         assert await gateway.retry("e1")
         return
