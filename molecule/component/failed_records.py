@@ -11,6 +11,7 @@ from molecule.model.encoding import payload
 BAD_RECORD: Final = "bad_record"
 """The error code of a record that a reader cannot parse."""
 _BLOCK_RECORDS: Final = 1_000
+_BLOCK_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,16 +37,20 @@ class FailedRecordList(Collection[FailedRecord]):
     def __init__(self) -> None:
         self._blocks: list[RecordBlock] = []
         self._recent: list[FailedRecord] = []
+        self._recent_bytes = 0
 
     def append(self, record: FailedRecord) -> None:
         """Add a record at the end."""
         recent = self._recent
-        if recent and (len(recent) == _BLOCK_RECORDS or record.code != recent[0].code):
+        is_full = len(recent) == _BLOCK_RECORDS or self._recent_bytes >= _BLOCK_BYTES
+        if recent and (is_full or record.code != recent[0].code):
             fields = [(one.position, one.value, one.message, one.details) for one in recent[1:]]
             content = zlib.compress(payload.encode_value(fields, in_order=True), 1)
             self._blocks.append(RecordBlock(recent[0], len(recent), content))
             recent.clear()
+            self._recent_bytes = 0
         recent.append(record)
+        self._recent_bytes += len(record.value) if isinstance(record.value, str | bytes) else 0
 
     def blocks(self) -> list[RecordBlock]:
         """Return all records, without decompressing any."""

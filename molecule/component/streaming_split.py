@@ -109,7 +109,7 @@ class PartReader:
                     documents.append(
                         part_of(self._document, record_key(record), record.value, record.types)
                     )
-                    taken_bytes += record.size_bytes
+                taken_bytes += record.size_bytes
                 if record.is_continued:
                     continue
                 is_enough = (
@@ -136,9 +136,7 @@ class PartReader:
         return (record for record in self._source if record.number >= number)
 
     def _bad_part(self, record: BadRecord) -> BadPart:
-        excerpt = self._document.child(record_key(record), record.content)
-        excerpt = Document(
-            excerpt.id, excerpt.value, "application/octet-stream", excerpt.properties
-        )
+        raw = self._document.child(record_key(record), record.content)
+        raw = Document(raw.id, raw.value, "application/octet-stream", raw.properties)
         details = error_details.from_facts(record_facts(record, self.name))
-        return BadPart(excerpt, f"{self.name}:{record.place}: {record.reason}", details)
+        return BadPart(raw, f"{self.name}:{record.place}: {record.reason}", details)

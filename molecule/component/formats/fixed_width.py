@@ -11,7 +11,6 @@ from typing import Any
 from molecule.component.formats import decimal_strings
 from molecule.component.formats.layouts import Column, FixedLayout
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -46,7 +45,7 @@ def fixed_width_records(
             value = _parse_line(_decode_line(content, options), layout)
             yield Record(number, line, value, len(content))
         except _InvalidLine as error:
-            yield BadRecord(number, line, str(error), content[:EXCERPT_BYTES], error.column)
+            yield BadRecord(number, line, str(error), content, error.column)
         number += 1
 
 

@@ -10,6 +10,7 @@ from molecule.component.formats.format_detection import detect_compression, dete
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read, read_all
 from molecule.component.formats.records import (
+    EXCERPT_BYTES,
     SINGLE_RECORD_FORMATS,
     BadRecord,
     ReadOptions,
@@ -130,5 +131,5 @@ def _rejection(record: BadRecord) -> dict[str, Any]:
         "line": record.line,
         "position": record.place,
         "reason": record.reason,
-        "content": record.content.decode(errors="replace"),
+        "content": record.content[:EXCERPT_BYTES].decode(errors="replace"),
     }

@@ -32,7 +32,6 @@ from molecule.component.formats.layouts import (
 )
 from molecule.component.formats.parquet import parquet_records
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     JSON_ITEMS_FIX,
     LINES,
     BadRecord,
@@ -228,12 +227,12 @@ def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[R
                     number,
                     line,
                     f"the line is longer than the limit of {bytes_max} bytes",
-                    content[:EXCERPT_BYTES],
+                    content,
                 )
             else:
                 yield Record(number, line, parse_json(text), len(content))
         except ValueError as error:
-            yield BadRecord(number, line, _json_problem(error), content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, _json_problem(error), content)
         number += 1
 
 
@@ -253,14 +252,14 @@ def _text_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iter
     for number, (line, content) in enumerate(raw_lines):
         if len(content) > options.record_bytes_max:
             reason = f"the line is longer than the limit of {options.record_bytes_max} bytes"
-            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, reason, content)
             continue
         try:
             text = content.decode(options.codec).removesuffix("\n").removesuffix("\r")
             yield Record(number, line, text, len(content))
         except UnicodeDecodeError as error:
             reason = invalid_charset(options.charset, f"at byte {error.start} of the line")
-            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, reason, content)
 
 
 def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
@@ -275,14 +274,13 @@ def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[Re
     try:
         yield Record(0, 1, _value(bytes(content), options), len(content))
     except UnicodeDecodeError as error:
-        excerpt = bytes(content[:EXCERPT_BYTES])
         line = content[: error.start].count(b"\n") + 1
         yield BadRecord(
-            0, line, invalid_charset(options.charset, f"at byte {error.start}"), excerpt
+            0, line, invalid_charset(options.charset, f"at byte {error.start}"), bytes(content)
         )
     except ValueError as error:
         line = getattr(error, "lineno", 1)
-        yield BadRecord(0, line, _json_problem(error), bytes(content[:EXCERPT_BYTES]))
+        yield BadRecord(0, line, _json_problem(error), bytes(content))
 
 
 def _value(content: bytes, options: ReadOptions) -> Any:

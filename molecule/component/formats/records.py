@@ -38,7 +38,7 @@ JSON_ITEMS_FIX: Final = (
 )
 COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
 EXCERPT_BYTES: Final = 1024
-"""The number of bytes of a bad record that are kept for diagnosis."""
+"""The number of bytes of a bad record that a preview shows."""
 WARNINGS_MAX: Final = 20
 _PART_STRIDE: Final = 10**10
 CHARSETS: Final = (
@@ -143,7 +143,10 @@ class RecordBlock(Record):
 
 @dataclass(frozen=True, slots=True)
 class BadRecord(_Numbered):
-    """An unreadable record, with the reason and its first bytes. `column` is 0 if unknown."""
+    """An unreadable record, with the reason. `column` is 0 if unknown.
+
+    `content` is the whole record, unless that exceeds `record_bytes_max`.
+    """
 
     number: int
     line: int
@@ -154,6 +157,11 @@ class BadRecord(_Numbered):
     """The cell reference for Excel input, such as `Sheet!C5`."""
     member: str = ""
     """The name of the archive member that holds the record, if the input is an archive."""
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of `content`."""
+        return len(self.content)
 
     @property
     def place(self) -> str:

@@ -46,7 +46,7 @@ def next_batch(
     try:
         for record in parsed:
             batch.append(record)
-            size += record.size_bytes if isinstance(record, records.Record) else 0
+            size += record.size_bytes
             if (len(batch) >= _BATCH or size >= _BATCH_BYTES) and not record.is_continued:
                 return batch, None
     except records.UnreadableInput as error:
@@ -186,7 +186,7 @@ async def submit_batch(
         for index, reason in refused.items():
             (document,) = submissions[index].documents
             facts = document.properties[TRIGGER_PROPERTY]
-            content = encode_value(document.value)[: records.EXCERPT_BYTES]
+            content = encode_value(document.value)
             reading.add_dead_letter(
                 facts["record"], f"{record.name}:{facts['line']}", reason, content
             )

@@ -530,7 +530,7 @@ class FileTrigger(ABC):
         except StepError as error:
             trigger_facts = documents[0].properties[TRIGGER_PROPERTY]
             place = f"{reading.content.source.display_name}:{trigger_facts['line']}"
-            content = encode_value(documents[0].value)[: records.EXCERPT_BYTES]
+            content = encode_value(documents[0].value)
             reading.add_dead_letter(number, place, error.message, content)
             return None
 

@@ -25,6 +25,7 @@ from molecule.scratch_files import EncryptedFile
 from molecule.triggers.watch.file_records import FileProgress
 
 _BAD_RECORDS_PER_COMMAND: Final = 200
+_BAD_BYTES_PER_COMMAND: Final = 256 * 1024
 _UPLOAD_MS_MAX: Final = 30 * 60 * 1_000
 """The time for which `TriggerContext.keep` retains a part."""
 _Span = tuple[int, int]
@@ -39,6 +40,7 @@ class WholeFile:
         self._file: EncryptedFile | None = None
         self._batches: list[tuple[_Span, partial[Batch], Document]] = []
         self._bad: list[BadRecord] = []
+        self._bad_bytes = 0
         self._earlier_bad: list[_Span] = []
 
     def close(self) -> None:
@@ -102,11 +104,12 @@ class WholeFile:
             yield run
 
     def _add_bad(self, record: BadRecord) -> None:
-        if len(self._bad) == _BAD_RECORDS_PER_COMMAND:
+        if len(self._bad) == _BAD_RECORDS_PER_COMMAND or self._bad_bytes >= _BAD_BYTES_PER_COMMAND:
             content = payload.encode_value(list(map(asdict, self._bad)))
             self._earlier_bad.append(self._write(content))
-            self._bad = []
+            self._bad, self._bad_bytes = [], 0
         self._bad.append(record)
+        self._bad_bytes += record.size_bytes
 
     def _write(self, content: bytes) -> _Span:
         file = self._file = self._file or EncryptedFile()

@@ -363,6 +363,10 @@ class TriggerRunner(TriggerContext):
         if bad.facts is not None:
             properties[TRIGGER_PROPERTY] = bad.facts
         document = Document(bad.id, bad.content, properties=properties)
+        content, bytes_max = payload.encode_documents([document]), self._limits.document_bytes_max
+        if len(content) > bytes_max and isinstance(bad.content, bytes):
+            # A record that cannot be stored whole must not block the records after it.
+            content = payload.encode_documents([document.with_value(bad.content[: bytes_max // 2])])
         return c.DeadLetter(
             document=bad.id,
             step="trigger",
@@ -371,7 +375,7 @@ class TriggerRunner(TriggerContext):
             error=escape_invalid(f"{bad.place}: {bad.reason}")[
                 : self._limits.timeline_text_length_max
             ],
-            payload=await self._payload(payload.encode_documents([document])),
+            payload=await self._payload(content),
         )
 
     async def _payload(self, content: bytes) -> c.Payload:

@@ -18,7 +18,6 @@ from molecule.component.formats.delimited.row_splitting import Row, RowReader, i
 from molecule.component.formats.delimited.table_structure import Table, read_table
 from molecule.component.formats.delimited.typed_values import FieldTypes, declared_type
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadReport,
@@ -219,7 +218,7 @@ class _RecordBuilder:
                     if (declared := declared_type(kind, value.get(name)))
                 }
                 return Record(number, line, value, len(content), part=part, types=types)
-        return BadRecord(number, line, reason, content[:EXCERPT_BYTES], column, part=part)
+        return BadRecord(number, line, reason, content, column, part=part)
 
     def _structure_problem(self, row: Row) -> str:
         _, content, fields, error = row

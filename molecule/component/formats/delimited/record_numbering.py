@@ -14,7 +14,6 @@ from functools import partial
 from molecule.component.formats.delimited.layout import CsvLayout
 from molecule.component.formats.delimited.row_splitting import Dialect, split_line
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -149,4 +148,4 @@ def legacy_records(
         if len(fields) == len(names):
             yield Record(number, line, dict(zip(names, fields, strict=True)), len(content))
         else:
-            yield BadRecord(number, line, "the row is invalid", content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, "the row is invalid", content)

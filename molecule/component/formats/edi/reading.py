@@ -25,7 +25,6 @@ from molecule.component.formats.edi.segments import (
 )
 from molecule.component.formats.edi.standards import DELIMITERS, X12, EnvelopeLevel, parse_isa
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -96,6 +95,8 @@ class OpenMessage(OpenEnvelope):
     segments: list[Segment] = field(default_factory=list)
     open: list[Segment] = field(default_factory=list)
     """The open parent segments that later segments can nest under, outermost first."""
+    contents: list[bytes] = field(default_factory=list)
+    """The unparsed segments after the header, up to the size limit."""
     size_bytes: int = 0
     first_error: tuple[RawSegment, str] | None = None
     """The first invalid segment and the reason."""
@@ -251,7 +252,7 @@ class EdiReader:
             f"{_describe_position(envelope.raw, envelope.level.begin)}: missing the "
             f"{envelope.level.end} trailer"
         )
-        return self._bad_record(envelope.raw, f"{reason} before {before}")
+        return self._bad_record(envelope.raw, f"{reason} before {before}", self._content(envelope))
 
     def _start_message(self, raw: RawSegment) -> OpenMessage:
         standard = self._standard
@@ -268,7 +269,9 @@ class EdiReader:
     def _add_segment(self, message: OpenMessage, raw: RawSegment) -> None:
         message.count += 1
         message.size_bytes += raw.size_bytes
-        if message.size_bytes > self._options.record_bytes_max and message.first_error is None:
+        if message.size_bytes <= self._options.record_bytes_max:
+            message.contents.append(raw.content)
+        elif message.first_error is None:
             message.first_error = (
                 raw,
                 (f"the message is longer than the limit of {self._options.record_bytes_max} bytes"),
@@ -305,8 +308,9 @@ class EdiReader:
             message.first_error = (raw, mismatch)
         if message.first_error is not None:
             at, reason = message.first_error
+            message.contents.append(raw.content)
             return self._bad_record(
-                at, f"{_describe_position(at, self._tag(at))}: {reason}", message.raw.content
+                at, f"{_describe_position(at, self._tag(at))}: {reason}", self._content(message)
             )
         value: dict[str, Any] = {"interchange": interchange.header}
         if self._group is not None:
@@ -315,10 +319,16 @@ class EdiReader:
         self.number += 1
         return Record(self.number - 1, message.raw.line, value, message.size_bytes)
 
+    def _content(self, envelope: OpenEnvelope) -> bytes:
+        """Return all segments of a message, or the header of another envelope."""
+        if not isinstance(envelope, OpenMessage):
+            return envelope.raw.content
+        terminator = self.source.encode(self.delimiters.segment)
+        return terminator.join([envelope.raw.content, *envelope.contents, b""])
+
     def _bad_record(self, raw: RawSegment, reason: str, content: bytes | None = None) -> BadRecord:
-        excerpt = (content or raw.content)[:EXCERPT_BYTES]
         self.number += 1
-        return BadRecord(self.number - 1, raw.line, reason, excerpt, raw.column)
+        return BadRecord(self.number - 1, raw.line, reason, content or raw.content, raw.column)
 
     def _next(self, interchange: EnvelopeLevel) -> RawSegment:
         raw = self.source.next()

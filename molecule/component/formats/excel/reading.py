@@ -20,7 +20,6 @@ from molecule.component.formats.excel.workbook import (
     sheet_rows,
 )
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -177,11 +176,18 @@ class _SheetReader:
                 cell_reference = (
                     f"{self._title}!{import_openpyxl().utils.get_column_letter(at + 1)}{line}"
                 )
-                excerpt = str(cell.value)[:EXCERPT_BYTES].encode(errors="replace")
                 return BadRecord(
-                    number, line, str(error), excerpt[:EXCERPT_BYTES], cell=cell_reference
+                    number, line, str(error), self._row_text(cells), cell=cell_reference
                 )
         return Record(number, line, fields, size, types=types)
+
+    def _row_text(self, cells: Sequence[Any]) -> bytes:
+        """Return a row with tabs between its cells, up to the size limit of a record."""
+        texts, left = [], self._bytes_max
+        for cell in cells:
+            texts.append("" if cell.value is None else str(cell.value)[:left])
+            left -= len(texts[-1])
+        return "\t".join(texts).rstrip("\t").encode(errors="replace")
 
     def _value(self, cell: Any, name: str) -> Any:
         kind = self._layout.kinds.get(name, "")

@@ -29,7 +29,6 @@ from molecule.component.formats.hl7.segments import (
     text_at,
 )
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -66,7 +65,7 @@ def hl7_records(
                 continue
             yield Record(number, block.line, message, block.size_bytes)
         except InvalidHl7 as error:
-            yield BadRecord(number, block.line, str(error), b"".join(block.lines)[:EXCERPT_BYTES])
+            yield BadRecord(number, block.line, str(error), b"".join(block.lines))
         number += 1
     if not reader.has_header:
         raise UnreadableInput("the input contains no HL7 message, which starts with MSH|")

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -145,13 +144,13 @@ def json_items(
         line, content = scanner.line, scanner.value(bytes_max)
         if len(content) > bytes_max:
             reason = f"the item is longer than the limit of {bytes_max} bytes"
-            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, reason, content)
             continue
         try:
             yield Record(number, line, lossless_json.loads(content), len(content))
         except ValueError as error:
             reason = f"item {number + 1}: {explain(error)}"
-            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, reason, content)
     if scanner.peek():
         raise scanner.error(
             "more content follows the first value; if the file has one value per line, set "

@@ -15,7 +15,6 @@ from itertools import chain
 from typing import Any, Final
 
 from molecule.component.formats.records import (
-    EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
     ReadResult,
@@ -308,7 +307,7 @@ class _RecordReader:
             value = converter.convert(element, 1)
         except _InvalidElement as error:
             content = import_etree().tostring(element, encoding="utf-8", with_tail=False)
-            return BadRecord(number, error.line, str(error), content[:EXCERPT_BYTES])
+            return BadRecord(number, error.line, str(error), content)
         return Record(number, line, value, self._bytes_max - converter.bytes_left)
 
     def _check_warnings(self) -> None:
