@@ -341,7 +341,10 @@ def _merge_roots(
     if not ended and not returned:
         return ()
     inputs = DocumentList(run.inputs)
-    if keeps_order(run.steps):
+    ordered: SequenceOf[Document]
+    if run.sorted_order and not returned:
+        inputs, ordered = run.sorted_order, list(first)
+    elif keeps_order(run.steps):
         ordered = run.lists.merge_in_order(inputs, returned, list(first))
     else:
         ordered = run.lists.in_input_order(inputs, [*returned, *first])

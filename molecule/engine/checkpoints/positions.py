@@ -116,6 +116,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["written"] = writer.documents(run.written.listed)
     if run.keeps_failure_share:
         tree["failure_share"] = run.failure_share.encode()
+    if run.sorted_order:
+        tree["sorted_order"] = writer.documents(run.sorted_order)
     if run.pinned_values:
         tree["environment_values"] = writer.documents(run.pinned_values)
     if variables is not None:
@@ -195,6 +197,7 @@ def restore(
     if "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])
     stored_quotes.add(run, tree)
+    run.sorted_order = reader.documents(tree.get("sorted_order", []))
     run.pinned_values = reader.documents(tree.get("environment_values", []))
     run.reported_failed = tree["told_failed"]
     for key, entry in tree["resolved"].items():

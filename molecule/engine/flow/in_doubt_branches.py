@@ -6,11 +6,12 @@ detached before it, so that an aggregate is computed only once. Inside a block, 
 a step still needs is not detached.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 from itertools import chain
 
 from molecule.definition.process.model import StepNode
+from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
@@ -21,6 +22,7 @@ from molecule.engine.state.frames import (
     NO_DOCUMENT,
     Block,
     Branches,
+    Effects,
     Foreach,
     Paths,
     Repeat,
@@ -46,6 +48,8 @@ def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
     copy = _copy_with_only(sequence, document)
     block = sequence.parent
     if block is None:
+        if not run.sorted_order and _has_sort(sequence.steps[: sequence.index]):
+            run.sorted_order = _whole_list(sequence)
         return copy
     if not isinstance(block, Scope):
         raise BrokenInvariant("a document inside verify or undo cannot be detached")
@@ -93,6 +97,14 @@ def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
     above.inner = inner
     copy.parent = inner
     return copy
+
+
+def _whole_list(sequence: Sequence) -> DocumentList:
+    """Return the list at the current step. An operation keeps only the outputs of earlier rows."""
+    items, inner = sequence.documents.items, sequence.inner
+    if isinstance(inner, Effects):
+        items = [*inner.outputs, *items[inner.next :]]
+    return DocumentList(items)
 
 
 def _entry_for(failed: DocumentList, document: Document) -> DocumentList:
@@ -254,19 +266,26 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
     """Return True if a later step in an enclosing block takes this document along with others.
 
     A top-level step counts only after a `sort`, because a detached document rejoins in input order.
+    The end of a block counts after a `sort` with `keep_order`.
     """
     has_others = False
     while isinstance(block := sequence.parent, Scope):
         has_others = has_others or sequence.count > 1
         if has_others and any(map(_takes_whole_list, sequence.steps[sequence.index + 1 :])):
             return True
+        if has_others and keeps_order(sequence.steps[: sequence.index], is_last=False):
+            return True
         has_others = has_others or block.inputs.count > 1
         if has_others and any(map(_takes_whole_list, _later_paths(block))):
             return True
         sequence = block.sequence
     earlier, later = sequence.steps[: sequence.index + 1], sequence.steps[sequence.index + 1 :]
-    is_sorted = any(step.type == "sort" for top in earlier for step in top.all_steps())
-    return is_sorted and (has_others or sequence.count > 1) and any(map(_takes_whole_list, later))
+    has_others = has_others or sequence.count > 1
+    return has_others and _has_sort(earlier) and any(map(_takes_whole_list, later))
+
+
+def _has_sort(steps: Iterable[StepNode]) -> bool:
+    return any(step.type == "sort" for top in steps for step in top.all_steps())
 
 
 def _later_paths(block: Scope) -> Iterator[StepNode]:

@@ -290,6 +290,8 @@ class Run:
         self.is_cancelled = False
         self.bound_execution = _bound_execution(process, facts)
         self.bound_environment = process.environment.expression_value
+        self.sorted_order = DocumentList()
+        """The sorted list from which a document was first detached, which orders the result."""
         self.pinned_values = DocumentList()
         """The environment values that checkpoints hold; see `checkpoints/environment_values.py`."""
         self.has_earlier_values = False

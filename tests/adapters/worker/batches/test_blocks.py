@@ -25,10 +25,10 @@ STEPS = [
 ]
 
 
-def load(*steps, kind=BatchedExecution, **options):
+def load(*steps, kind=BatchedExecution, batch_rows=20, **options):
     text = "".join(f", {{id: s{at}, {step}}}" for at, step in enumerate(steps))
     process = a_process(f"steps: [{{id: read, type: target.rows, of: rows}}{text}]")
-    return kind(process, documents({"rows": ROWS}), batch_rows=20, **options)
+    return kind(process, documents({"rows": ROWS}), batch_rows=batch_rows, **options)
 
 
 def delivered(execution):
@@ -125,3 +125,32 @@ def test_a_row_in_doubt_keeps_its_sorted_place_in_a_later_list_step():
     assert execution.run().state == "IN_DOUBT"
     execution.answer("e1/s1/0.3", "done")
     assert [one.value for one in execution.run().documents] == [{"all": list(range(129, -1, -1))}]
+
+
+SORT = "type: sort, by: [{by: n % 7}]"
+LASTING_SORT = f"{{id: s, {SORT}, keep_order: true}}"
+TELL = "type: target.tell, when: 'n in [3, 5, 70]'"
+
+
+@pytest.mark.parametrize("batch_rows", [16, 1_000])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [SORT, TELL],
+        [SORT, "type: target.tell, when: n = 6", TELL],
+        [SORT, f"type: foreach, steps: [{{id: t, {TELL}}}]"],
+        [SORT, f"type: decision, if: n > 1, then: [{{id: t, {TELL}}}]"],
+        [f"type: decision, if: n >= 0, then: [{LASTING_SORT}, {{id: t, {TELL}}}]"],
+    ],
+)
+def test_rows_in_doubt_keep_their_sorted_places_in_the_result(steps, batch_rows):
+    paths = ["s1", "s2", "s1/t", "s0/t"]
+    failures = {one: [(ErrorClass.TRANSIENT_UNKNOWN, True)] * 2 for one in paths}
+    execution = load(*steps, target=Target(failures=failures), batch_rows=batch_rows)
+    assert execution.run().state == "IN_DOUBT"
+    for _ in range(2):
+        for key in list(execution.kept.intents):
+            execution.answer(key, "done")
+        if (ended := execution.run()).state != "IN_DOUBT":
+            break
+    assert [one.value for one in ended.documents] == sorted(ROWS, key=lambda row: row["n"] % 7)
