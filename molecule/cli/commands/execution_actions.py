@@ -223,8 +223,11 @@ def retry(
     if repeats and repeats.get("should_resume") and not how.yes and key is None:
         _require_resumable(repeats, version, shared)
         return resume(execution, version=version, plan=how.plan, reason=reason, shared=shared)
-    _warn_of_repeats(repeats, assume_yes=how.yes)
-    replace(shared, reason=reason).request_and_print(call)
+    _warn_of_repeats(repeats, assume_yes=how.yes or how.plan)
+    if how.plan:
+        shared.request_and_print(routes.GET_REPEATS.request(f"check {execution}", execution))
+    else:
+        replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE
 
 

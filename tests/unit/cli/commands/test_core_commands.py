@@ -219,6 +219,12 @@ def test_retry_repeats_a_once_effect_only_on_request(shell, service, flags, refu
     assert (result.code, "retry e7 --yes" in result.stderr) == (int(not started), not started)
 
 
+def test_the_plan_of_a_retry_starts_nothing(shell: Shell, service: FakeGatewayService) -> None:
+    service.resources["repeats/e7"] = {"steps": [], "compensated": []}
+    assert shell.run("execution", "retry", "e7", "--plan").code == 0
+    assert not any(hasattr(call, "retry_of") for call in service.calls)
+
+
 def test_resolve_sends_the_answers(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["resolve/e1"] = an_execution(state="PENDING")
     result = shell.run(
