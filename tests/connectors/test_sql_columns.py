@@ -226,3 +226,11 @@ async def test_a_column_that_does_not_widen_names_the_fix(db, value):
     given = [{"id": 1, "n": 1}, {"id": 2, "n": value}]
     outcome = await db.load("type: sql.upsert, table: t, match: id, create: true", given).outcome()
     assert "change the type of n in the database" in outcome.error
+
+
+@only("postgres")
+async def test_a_time_does_not_lose_its_offset(db):
+    await db.run("ALTER TABLE t ADD v time")
+    given = [{"id": 1, "v": "10:00:00+00:00"}, {"id": 2, "v": "10:00:00-02:00"}]
+    outcome = await db.load("type: sql.insert, table: t", given).outcome()
+    assert "'10:00:00-02:00' would lose its offset" in outcome.error

@@ -115,7 +115,12 @@ class PostgresqlWriter(TableWriter):
                 return precision.date(label)
             case "time" | "timetz" | "timestamp" | "timestamptz" as name:
                 digits = 6 if declared.modifier == NO_MODIFIER else declared.modifier
-                return precision.time(f"{name}({digits})", digits, has_date="stamp" in name)
+                return precision.time(
+                    f"{name}({digits})",
+                    digits,
+                    has_date="stamp" in name,
+                    drops_offset=name == "time",
+                )
             case "varchar" | "bpchar" if size >= 0:
                 return precision.text(f"{label}({size})", size, is_padded=declared.name == "bpchar")
         return None

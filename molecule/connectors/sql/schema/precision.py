@@ -25,6 +25,7 @@ _TIME_OF_DAY: Final = re.compile(
 )
 _MIDNIGHT: Final = re.compile(r"[0:.,]+|12[0:.,]+\s*AM", re.IGNORECASE)
 _DATE: Final = re.compile(r"\d{4}-\d\d-\d\d")
+_OFFSET: Final = re.compile(r"\d ?[+-][0:]*[1-9]")
 _ALLOW: Final = "or set `rounding: allow`"
 _ROUND: Final = f"round it with $round, widen the column, {_ALLOW}"
 
@@ -112,20 +113,24 @@ def floating(label: str, *, is_single: bool) -> Precision:
 
 
 @cache
-def time(label: str, digits: int, *, has_date: bool = True) -> Precision:
+def time(
+    label: str, digits: int, *, has_date: bool = True, drops_offset: bool = False
+) -> Precision:
     """Return the limit of a type that keeps `digits` places of a second."""
     excess = re.compile(rf"\d\d:?\d\d[.,]\d{{{digits}}}0*[1-9]")
 
     def loss(value: Any) -> tuple[str, str] | None:
         if not has_date and _DATE.match(str(value)):
             return "would lose its date in", f"pass only the time, {_ALLOW}"
+        if drops_offset and _OFFSET.search(str(value)):
+            return "would lose its offset in", f"pass only the time, use a timetz column, {_ALLOW}"
         if excess.search(str(value)):
             wanted = f"at most {digits} digits after the seconds" if digits else "whole seconds"
             return "would be rounded in", f"pass {wanted}, widen the column, {_ALLOW}"
         return None
 
     fractions = (mark + b"9" * (digits + 1) for mark in (b".", b","))
-    return Precision(label, loss, _contains(*fractions, *(() if has_date else (b"-99-",))))
+    return Precision(label, loss, _contains(*fractions, *(() if has_date else (b"-9", b"+9"))))
 
 
 @cache

@@ -2,6 +2,8 @@
 
 import pytest
 
+from molecule.component.formats.edi.layout import EdiLayout
+from molecule.component.formats.edi.standards import DELIMITERS, EDIFACT
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions
 
@@ -20,5 +22,6 @@ UNB = b"UNB+UNOC:3+A+B+260101:1200+1'"
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_long_bad_record_is_kept_whole(form, before, bad, after):
-    records = read([before + bad + after], ReadOptions(form))
+    layout = EdiLayout(EDIFACT, DELIMITERS[form]) if form == "edifact" else None
+    records = read([before + bad + after], ReadOptions(form, layout=layout))
     assert [one.content for one in records if isinstance(one, BadRecord)] == [bad]
