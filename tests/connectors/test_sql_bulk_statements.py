@@ -10,6 +10,7 @@ from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
+from molecule.model.encoding.arrow_columns import as_arrow
 from molecule.model.naming.execution_ids import make_id
 from tests.components.builders import a_call
 from tests.connectors.sql_steps import opened, refused, step
@@ -51,6 +52,62 @@ async def test_a_list_gives_the_rows_of_single_upserts(db, match, key):
                 await step(client, "upsert", document, table="t", match=match)
             tables.append(sorted(await db.run("SELECT * FROM t"), key=repr))
     assert tables[0] == tables[1]
+
+
+async def upsert_arrays(db, given, match):
+    table = rows_of(given, {})
+    table = table.with_columns({name: as_arrow(one) for name, one in table.columns.items()})
+    async with (
+        opened(db.settings) as client,
+        TargetTable("u", [match]).transaction(client, a_call(), table) as write,
+    ):
+        await writing.write_list(write, table)
+
+
+@only("postgres")
+@pytest.mark.parametrize("every", [1, 3, 1_000])
+@pytest.mark.parametrize(
+    ("type_", "key"),
+    [
+        ("int", lambda n: n - 5),
+        ("bigint", lambda n: str(n * 10**16)),
+        ("varchar(9)", "k\t{}".format),
+    ],
+)
+async def test_new_and_stored_rows_of_arrow_columns_keep_their_values(db, type_, key, every):
+    texts = (*TEXTS, "\\N", "\\.", "a\tb\r\n")
+    given = [
+        {"k": key(n), "s": texts[n % 11], "p": texts[n % 2], "n": n % 5 or None, "b": n % 2 == 0}
+        for n in range(700)
+    ]
+    await db.run(f"CREATE TABLE u (k {type_} UNIQUE, s text, p text, n int, b bool, old int)")
+    try:
+        await upsert_arrays(
+            db, [{"k": row["k"], "s": "x", "old": 1} for row in given[::every]], "k"
+        )
+        await upsert_arrays(db, given, "k")
+        stored = {str(k): rest for k, *rest in await db.run("SELECT * FROM u")}
+    finally:
+        await db.run("DROP TABLE u")
+    assert stored == {
+        str(row["k"]): [row["s"], row["p"], row["n"], row["b"], None if n % every else 1]
+        for n, row in enumerate(given)
+    }
+
+
+@only("postgres")
+async def test_rows_that_a_constraint_relates_are_written_in_order(db):
+    given = [{"k": n, "n": n} for n in range(300)]
+    try:
+        await db.run("CREATE TABLE u (k int PRIMARY KEY, n int UNIQUE)")
+        await db.run("INSERT INTO u VALUES (299, 0)")
+        async with refused("unique"):
+            await upsert_arrays(db, given, "k")
+        await db.run("ALTER TABLE u DROP n, ADD n int REFERENCES u")
+        await upsert_arrays(db, [row | {"n": 0} for row in given], "k")
+        assert await db.run("SELECT count(*) FROM u WHERE n = 0") == [(300,)]
+    finally:
+        await db.run("DROP TABLE u")
 
 
 async def test_a_bad_row_late_in_a_list_undoes_all_of_it(db):

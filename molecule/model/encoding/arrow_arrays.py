@@ -4,6 +4,7 @@ An array holds strings or integers, which may be null, or objects or lists of su
 never null.
 """
 
+import struct
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ __all__ = ["Array", "pa", "pc"]
 
 Array = Any
 _LENGTH_BYTES: Final = 8
+_OFFSET: Final = struct.Struct("i")
 _BYTE_MAX: Final = 255
 _INTEGER_JSON_BYTES: Final = 8
 _ESCAPED_IN_JSON: Final = bytes(range(32)) + b'"\\'
@@ -44,13 +46,31 @@ def joined(strings: Array, separator: str) -> bytes:
 
 def characters(strings: Array) -> bytes:
     """Return the UTF-8 of all strings, without separators."""
-    if strings.null_count or not len(strings):
-        return joined(strings.drop_null(), "")
+    return bytes(_characters(strings))
+
+
+def _characters(strings: Array) -> memoryview:
+    if strings.null_count:  # A null may occupy bytes.
+        strings = strings.drop_null()
+    if not len(strings):
+        return memoryview(b"")
     _, offsets, content = strings.buffers()
-    ends = pa.Array.from_buffers(
-        pa.int32(), len(strings) + 1, [None, offsets], offset=strings.offset
+    (start,), (stop,) = (
+        _OFFSET.unpack_from(offsets, (strings.offset + at) * _OFFSET.size)
+        for at in (0, len(strings))
     )
-    return bytes(memoryview(content or b"")[ends[0].as_py() : ends[-1].as_py()])
+    return memoryview(content or b"")[start:stop]
+
+
+def _one_binary(content: memoryview) -> Array:
+    """Return an array of one value, without copying it."""
+    offsets = pa.py_buffer(_OFFSET.pack(0) + _OFFSET.pack(len(content)))
+    return pa.Array.from_buffers(pa.binary(), 1, [None, offsets, pa.py_buffer(content)])
+
+
+def contiguous(chunked: Any) -> Array:
+    """Return a table's column as one array. `combine_chunks` copies even a single chunk."""
+    return chunked.chunk(0) if chunked.num_chunks == 1 else chunked.combine_chunks()
 
 
 def plain_json(array: Array) -> bytes | None:
@@ -69,6 +89,8 @@ def json_bytes(array: Array) -> int:
         return len(array) * names + sum(map(json_bytes, array.flatten()))
     if pa.types.is_list(array.type):
         return len(array) * len("[]") + json_bytes(array.flatten())
+    if pa.types.is_string(array.type) and not array.null_count:
+        return len(array) * len('"",') + len(_characters(array))
     if pa.types.is_string(array.type):
         return len(array) * len('"",') + int(pc.sum(pc.binary_length(array)).as_py() or 0)
     return len(array) * _INTEGER_JSON_BYTES
@@ -116,7 +138,7 @@ def _with_lengths(array: Array) -> Array:
     elif pa.types.is_list(array.type):
         parts = {"lengths": _small(array.value_lengths()), "items": _with_lengths(array.flatten())}
     elif pa.types.is_string(array.type):
-        content = pa.array([characters(array)], pa.binary())
+        content = _one_binary(_characters(array))
         parts = {"lengths": _small(pc.binary_length(array)), "text": content}
     else:
         parts = {"integers": lists(array, [0, len(array)])}

@@ -59,6 +59,12 @@ class ArrowColumn(Column):
     def has_bytes(self) -> bool:
         return False
 
+    @property
+    def searchable(self) -> bytes:
+        if self.kind is not Kind.TEXT:
+            return self.json
+        return arrow_arrays.joined(self.array.drop_null(), '"')
+
     def select(self, select: Callable[[list[Any]], list[Any]]) -> Column:
         selection = select if isinstance(select, Selection) else Selection(select)
         if selection.span is not None:

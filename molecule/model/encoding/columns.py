@@ -139,6 +139,11 @@ class Column:
             self._size_bytes = len(self._json)
         return self._json
 
+    @property
+    def searchable(self) -> bytes:
+        """The values as one text, in which to search for anything that JSON does not escape."""
+        return self.json
+
     def _to_json(self) -> bytes:
         if self.kind is Kind.ANY:
             return payload.encode_value(self.values, in_order=True)

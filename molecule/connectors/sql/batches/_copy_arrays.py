@@ -3,6 +3,7 @@
 Invariant: the values equal those of `copy_text`, which converts the columns that need more work.
 """
 
+import codecs
 from collections.abc import Sequence
 from typing import Final
 
@@ -10,7 +11,7 @@ from pyarrow import csv
 
 from molecule.connectors.sql.batches.copy_text import CONVERTERS, CopiedColumn
 from molecule.connectors.sql.batches.result_sink import Page
-from molecule.model.encoding.arrow_arrays import Array, characters, joined, pa, pc, text
+from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
 from molecule.model.encoding.arrow_columns import ArrowColumn
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
@@ -30,17 +31,20 @@ def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
         str(index): pa.int64() if each.type_name in _INTEGERS else pa.string()
         for index, each in enumerate(layout)
     }
-    # Without a header, Arrow would remove a byte order mark from the first value.
-    content = "\t".join(types).encode() + b"\n" + content
+    # Arrow would remove a byte order mark from the first value, unless a header precedes it.
+    has_header = content.startswith(codecs.BOM_UTF8)
+    if has_header:
+        content = "\t".join(types).encode() + b"\n" + content
+    names = None if has_header else list(types)
     table = csv.read_csv(
         pa.BufferReader(content),
-        csv.ReadOptions(use_threads=False, block_size=len(content) + 1),
+        csv.ReadOptions(column_names=names, use_threads=False, block_size=len(content) + 1),
         _FORMAT,
         csv.ConvertOptions(column_types=types, null_values=[_NULL], strings_can_be_null=True),
     )
     columns = {}
     for each, cells in zip(layout, table.columns, strict=True):
-        column = columns[each.name] = _column(cells.combine_chunks(), each.type_name)
+        column = columns[each.name] = _column(contiguous(cells), each.type_name)
         column.declared = each.declared
     return columns, len(table)
 

@@ -11,10 +11,11 @@ divided into transactions by another attempt, a retry or a redrive.
 import asyncio
 import hashlib
 import re
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import compress, groupby
+from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext, RowKeys
@@ -164,20 +165,28 @@ def _group_keys(families: Iterable[_Siblings], done: set[int]) -> tuple[list[str
     keys: list[str] = []
     grouped: set[int] = set()
     for family in families:
-        blocks: dict[int, list[int]] = defaultdict(list)
         numbers, indexes = family.numbers, family.indexes
         if done:
             numbers = [one for at, one in zip(indexes, numbers, strict=True) if at not in done]
             indexes = [at for at in indexes if at not in done]
-        block_of = [number // _BLOCK for number in numbers]
-        for block, places in groupby(range(len(numbers)), block_of.__getitem__):
-            blocks[block].extend(places)
-        for block, members in blocks.items():
-            if len(members) >= _GROUP_MIN:
-                bits = map(_BITS.__getitem__, {numbers[at] % _BLOCK for at in members})
-                keys.append(f"{_block_start(family.start, block)}x{sum(bits):x}")
-                grouped.update(map(indexes.__getitem__, members))
+        order = sorted(range(len(numbers)), key=numbers.__getitem__)
+        numbers, start = sorted(numbers), 0
+        while start < len(numbers):
+            block = numbers[start] // _BLOCK
+            stop = bisect_left(numbers, (block + 1) * _BLOCK, start)
+            if stop - start >= _GROUP_MIN:
+                keys.append(f"{_block_start(family.start, block)}x{_bitmap(numbers[start:stop]):x}")
+                grouped.update(map(indexes.__getitem__, order[start:stop]))
+            start = stop
     return keys, grouped
+
+
+def _bitmap(numbers: Iterable[int]) -> int:
+    """Return a bit for the position of each number in its block."""
+    digits, one = bytearray(b"0" * _BLOCK), ord("1")
+    for number in numbers:
+        digits[number % _BLOCK] = one
+    return int(digits[::-1], 2)
 
 
 async def _existing(client: Sql, connection: "AsyncConnection", keys: Sequence[str]) -> set[str]:

@@ -1,18 +1,29 @@
 """Encode converted columns for PostgreSQL, mostly with operations on their whole JSON text."""
 
-from collections.abc import Iterable
+from collections.abc import Collection
 from typing import Any, Final
 
 from molecule.model.encoding.columns import Column, Kind
 
 _SEPARATOR: Final = "\x1f"
 _NULL: Final = "\x1e"
+_SPLIT: Final = f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))"
 _COPY_NULL: Final = rb"\N"
 
 
-def copy_lines(columns: Iterable[Column]) -> bytes:
+def copy_lines(columns: Collection[Column]) -> bytes:
     """Return the rows in the text format of `COPY`."""
+    if any(map(_is_flat_array, columns)):
+        from molecule.connectors.sql.batches import _postgresql_arrays
+
+        return _postgresql_arrays.copy_lines(
+            one if _is_flat_array(one) else _copy_cells(one) for one in columns
+        )
     return b"\n".join([*map(b"\t".join, zip(*map(_copy_cells, columns), strict=True)), b""])
+
+
+def _is_flat_array(column: Column) -> bool:
+    return column.is_arrow and column.kind is not Kind.ANY
 
 
 def _copy_cells(column: Column) -> list[bytes]:
@@ -43,6 +54,11 @@ def string_array(column: Column) -> tuple[str, str | list[Any]]:
 
     The driver encodes one long string ten times faster than an array.
     """
+    if _is_flat_array(column):
+        from molecule.connectors.sql.batches import _postgresql_arrays
+
+        if delimited := _postgresql_arrays.delimited(column, _SEPARATOR, _NULL):
+            return _SPLIT, delimited
     if holds_plain_numbers(column):
         return "string_to_array({}, ',', 'null')", column.json[1:-1].decode()
     if column.kind is Kind.TEXT and _has_only_plain_strings(column.json):
@@ -53,7 +69,7 @@ def string_array(column: Column) -> tuple[str, str | list[Any]]:
     nulls = texts.count(None)
     joined = _SEPARATOR.join([_NULL if one is None else one for one in texts] if nulls else texts)
     if joined and joined.count(_SEPARATOR) == len(texts) - 1 and joined.count(_NULL) == nulls:
-        return f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))", joined
+        return _SPLIT, joined
     return "{}::text[]", texts
 
 

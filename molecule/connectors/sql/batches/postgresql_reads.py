@@ -110,9 +110,14 @@ async def _copy(driver: Any, query: str, layout: Sequence[CopiedColumn], sink: R
 
     async def flush() -> None:
         nonlocal rows, size_bytes
-        lines, end, rest = b"".join(chunks).rpartition(b"\n")
-        chunks[:], rows, size_bytes = [rest], 0, len(rest)
-        await sink.add(partial(_to_page, lines + end, layout))
+        rest = []
+        while b"\n" not in chunks[-1]:
+            rest.append(chunks.pop())
+        last, end, started = chunks.pop().rpartition(b"\n")
+        lines = b"".join((*chunks, last, end))
+        chunks[:] = started, *reversed(rest)
+        rows, size_bytes = 0, sum(map(len, chunks))
+        await sink.add(partial(_to_page, lines, layout))
 
     async def receive(chunk: bytes) -> None:
         """Collect a page. The driver stops reading until this returns."""

@@ -3,8 +3,9 @@
 Invariant: if several rows of an upsert have the same `match` values, the last one wins.
 """
 
+import asyncio
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -14,6 +15,7 @@ from molecule.connectors.sql.batches import postgresql_statements as statements
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql_constraints import find_violations
 from molecule.connectors.sql.batches.postgresql_encoding import copy_lines, holds_plain_numbers
+from molecule.connectors.sql.batches.postgresql_keys import stored_keys
 from molecule.connectors.sql.batches.postgresql_statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
@@ -37,6 +39,8 @@ from molecule.model.errors import StepError
 _MERGE_SINCE: Final = (15,)
 _RUN_ROWS_MIN: Final = 200
 """A loop is cheaper than a statement for each run if the runs are shorter on average."""
+_STORED_SHARE_MAX: Final = 0.5
+"""If more rows of an upsert exist already, finding the new ones costs more than it saves."""
 _MODIFIER_OFFSET: Final = 4
 _NUMBERS_AND_TEXT: Final = frozenset({str, int, float, ExactNumber, type(None)})
 _DIGITS_AS_WRITTEN: Final = frozenset({"numeric", "float4", "float8", "text", "varchar"})
@@ -69,7 +73,14 @@ _TRAITS: Final = """
             AND has_column_privilege(t.oid, attnum, 'SELECT')
     ),
     EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attidentity = 'a'
-        AND attname = ANY(CAST(:columns AS text[])))
+        AND attname = ANY(CAST(:columns AS text[]))),
+    NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND confrelid = t.oid)
+    AND NOT EXISTS (
+        SELECT FROM pg_index LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+        WHERE indrelid = t.oid AND (indisexclusion OR indisunique AND (
+            attname = ANY(CAST(:match AS text[])) AND indcollation[0] = attcollation
+        ) IS NOT TRUE)
+    )
     FROM pg_class t WHERE t.oid = to_regclass(:table)
 """
 _DISABLE: Final = "SELECT set_config(name, 'off', true) FROM unnest(CAST(:names AS text[])) AS name"
@@ -88,6 +99,8 @@ class _Traits(NamedTuple):
     without_default: Collection[str] = ()
     sets_identity: bool = False
     """Whether the rows have a GENERATED ALWAYS column, which only `COPY` would accept."""
+    can_reorder: bool = False
+    """Whether no constraint relates two rows that differ in the only `match` column."""
 
     def uniform(self, rows: TableRows) -> list[str]:
         """Return the columns that a statement must not name for a row that omits them."""
@@ -151,12 +164,15 @@ class PostgresqlWriter(TableWriter):
             await loops.run(await self.driver(), *await self._write_loop(rows, match, traits))
             return
         can_copy = traits.is_plain and not traits.sets_identity and len(runs) == 1
-        if can_copy and (not match or (is_exact and await self._are_all_new(rows, match))):
-            await self._copy(rows)
+        if can_copy and not match:
+            await self._copy(*await _encoded(rows, range(rows.count)))
             return
         template = statements.UPDATE_OR_INSERT if match else statements.INSERT
         if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
             template = statements.MERGE
+        can_copy = can_copy and is_exact and len(match) == 1
+        if can_copy and await self._upsert_with_copy(template, rows, match[0], traits):
+            return
         for run in runs:
             await self._run(template, rows, match, run)
 
@@ -242,23 +258,40 @@ class PostgresqlWriter(TableWriter):
             body = f"EXECUTE {loops.literal(sql)} USING {', '.join(sent.casts.values())}"
         return await self._try_each(*await tables.computed(len(rows), sent.query), f"{body}\n;")
 
-    async def _are_all_new(self, rows: TableRows, match: Sequence[str]) -> bool:
-        """Return whether the table has no key in the range of these rows, as in a first load."""
-        if len(match) > 1 or self.columns[match[0]].name not in INTEGER_TYPES:
-            return False
-        keys = list(map(int, rows.columns[match[0]].values))
-        key = tables.quoted(self.connection, match[0])
-        query = (
-            f"SELECT FROM {quoted_name(self.table)} "
-            f"WHERE {key} BETWEEN {min(keys)} AND {max(keys)} ORDER BY {key} LIMIT 1"
+    async def _upsert_with_copy(
+        self, template: str, rows: TableRows, key: str, traits: _Traits
+    ) -> bool:
+        """Update the stored rows and copy the others, or return False without writing."""
+        is_integer = self.columns[key].name in INTEGER_TYPES
+        keys = list(map(int if is_integer else str, rows.columns[key].values))
+        stored = await stored_keys(
+            await self.driver(),
+            quoted_name(self.table),
+            tables.quoted(self.connection, key),
+            keys,
+            share_max=_STORED_SHARE_MAX if traits.can_reorder else 0,
         )
-        return bool(await (await self.driver()).execute(query) == "SELECT 0")
+        if stored is None:
+            return False
+        if not stored:
+            await self._copy(*await _encoded(rows, range(rows.count)))
+            return True
+        old = [at for at, one in enumerate(keys) if one in stored]
+        statement = await self._statement(template, rows, [key], old)
+        new = (at for at, one in enumerate(keys) if one not in stored)
+        encoding = asyncio.create_task(_encoded(rows, new))
+        try:
+            await loops.fetch(await self.driver(), *statement)
+            await self._copy(*await encoding)
+        finally:
+            if not encoding.cancel() and not encoding.cancelled():
+                encoding.exception()
+        return True
 
-    async def _copy(self, rows: TableRows) -> None:
-        lines = await tables.computed(rows.count, partial(copy_lines, rows.columns.values()))
+    async def _copy(self, columns: list[str], lines: bytes) -> None:
         schema, table = split_table_name(self.table)
         await (await self.driver()).copy_to_table(
-            table, schema_name=schema, columns=list(rows.columns), source=memoryview(lines)
+            table, schema_name=schema, columns=columns, source=memoryview(lines)
         )
 
     async def _find_invalid(self, rows: TableRows, cause: StepError) -> list[int]:
@@ -309,10 +342,15 @@ class PostgresqlWriter(TableWriter):
         }
 
     async def _run(self, template: str, rows: TableRows, match: Sequence[str], run: range) -> None:
+        await loops.fetch(await self.driver(), *await self._statement(template, rows, match, run))
+
+    async def _statement(
+        self, template: str, rows: TableRows, match: Sequence[str], run: Sequence[int]
+    ) -> tuple[str, list[Any]]:
         def build() -> tuple[str, list[Any]]:
             return Statements(self.table, self.columns, rows.take(run), match).for_all(template)
 
-        await loops.fetch(await self.driver(), *await tables.computed(len(run), build))
+        return await tables.computed(len(run), build)
 
     async def _prepare_planner(self, rows: TableRows, match: Sequence[str]) -> _Traits:
         """Make the server look up each row in an index if that is safe.
@@ -338,6 +376,16 @@ class PostgresqlWriter(TableWriter):
         from sqlalchemy import text
 
         await self.connection.execute(text(_DISABLE), {"names": list(settings)})
+
+
+async def _encoded(rows: TableRows, indexes: Iterable[int]) -> tuple[list[str], bytes]:
+    """Return the columns and the `COPY` lines of some rows."""
+
+    def encode() -> tuple[list[str], bytes]:
+        columns = rows.take(list(indexes)).columns
+        return list(columns), copy_lines(columns.values())
+
+    return await tables.computed(rows.count, encode)
 
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from itertools import compress, pairwise, repeat
 from typing import Any
 
-from molecule.model.encoding.columns import Column, Kind
+from molecule.connectors.sql.batches.tables import FEW_ROWS
+from molecule.model.encoding.columns import Column, Kind, Selection
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,8 +28,12 @@ class TableRows:
         if len(indexes) == self.count:
             return self
         masks = {name: [mask[at] for at in indexes] for name, mask in self.present.items()}
+        selection = Selection(lambda values: list(map(values.__getitem__, indexes)), listed=indexes)
+        is_long = len(indexes) > FEW_ROWS
         columns = {
-            name: column.with_values(list(map(column.values.__getitem__, indexes)))
+            name: column.select(selection)
+            if is_long and column.is_arrow
+            else column.with_values(selection(column.values))
             for name, column in self.columns.items()
             if name not in masks or any(masks[name])
         }

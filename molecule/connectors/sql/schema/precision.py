@@ -177,9 +177,9 @@ def _significant_digits(number: Decimal) -> int:
 
 
 def _outline(column: Column) -> bytes:
-    """Return the column as JSON with 9 for each digit, which is quick to search."""
+    """Return the column as text with 9 for each digit, which is quick to search."""
     try:
-        content = column.json
+        content = column.searchable
     except TypeError:  # An integer has more than 64 bits.
         content = repr(column.values).encode()
     return content.translate(bytes.maketrans(b"012345678E", b"999999999e"))
