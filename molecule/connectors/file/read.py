@@ -19,6 +19,7 @@ from typing import Any, BinaryIO, Final
 
 from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
+from molecule.component.batches.pipelining import packing, pipelined
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
 from molecule.component.failed_records import BAD_RECORD, FailedRecordList
@@ -339,7 +340,8 @@ def _raw(record: BadRecord, options: ReadOptions) -> str | bytes:
 
 
 def _build_list(records: Iterable[Record], builder: ListBuilder) -> tuple[Any, ...]:
-    for record in records:
+    rows_min = builder.size.rows_min
+    for record in pipelined(records, lambda record: packing(record.value, rows_min)):
         if not isinstance(record, RecordBlock):
             builder.add(record.value, record.size_bytes, record.types)
         elif (rows := record.value).columns:

@@ -1,6 +1,7 @@
 """The `aggregate` step: group documents and compute one summary document per group."""
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import pairwise
 from operator import sub
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import BatchListStep
 from molecule.component.batches.mapping import names_for, without_failed
+from molecule.component.batches.pipelining import packing, pipelined
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -16,6 +18,7 @@ from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import Family, parse, unnest, widest
+from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
 from molecule.model.type_inheritance import inherited_types
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 from molecule.steps.lists.aggregate_inputs import (
@@ -150,6 +153,12 @@ class Aggregate(BatchListStep):
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Yield one document per group."""
+        rows = self._results(source)
+        if source.is_in_memory:
+            return rows
+        return pipelined(rows, partial(packing, rows_min=DEFAULT_BATCH_SIZE.rows_min))
+
+    def _results(self, source: LongList) -> Iterator[Rows]:
         inputs = AggregateInputs(source, self._settings)
         failed: dict[int, StepError] = {}
         for groups in inputs.grouping:

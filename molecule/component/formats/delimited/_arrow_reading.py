@@ -10,7 +10,7 @@ from functools import reduce
 from pyarrow import csv
 
 from molecule.component.formats.delimited.row_splitting import Dialect
-from molecule.model.encoding.arrow_arrays import Array, characters, pa, pc, text
+from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
 from molecule.model.encoding.arrow_columns import ArrowColumn
 from molecule.model.encoding.columns import Column, Kind
 
@@ -31,7 +31,7 @@ def split(content: bytes, dialect: Dialect, width: int, *, count: int, held: int
         csv.ParseOptions(delimiter=dialect.delimiter, quote_char=dialect.quote or False),
         csv.ConvertOptions(column_types=dict.fromkeys(names, pa.string())),
     )
-    arrays = [column.combine_chunks() for column in table.columns]
+    arrays = list(map(contiguous, table.columns))
     if len(table) != count + held or _has_blank_row(arrays):
         return []
     return [ArrowColumn(array[:count], Kind.TEXT) for array in arrays]

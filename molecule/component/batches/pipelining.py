@@ -1,0 +1,50 @@
+"""Work on one batch in a second thread while the caller produces the next.
+
+This pays only for work that releases the interpreter lock, such as Arrow's.
+"""
+
+from collections.abc import Callable, Generator, Iterable
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+from typing import TypeVar
+
+from molecule.model.encoding.row_batches import Rows
+
+_Item = TypeVar("_Item")
+Work = Callable[[], object]
+
+
+def pipelined(
+    items: Iterable[_Item], work_for: Callable[[_Item], Work | None]
+) -> Generator[_Item, None, None]:
+    """Yield each item after its work, if any, is done. Items and errors keep their order."""
+    running: list[tuple[_Item, Future[object]]] = []
+
+    def finished() -> list[_Item]:
+        if not running:
+            return []
+        item, future = running.pop()
+        future.result()
+        return [item]
+
+    with ThreadPoolExecutor(1, thread_name_prefix="pipeline") as thread:
+        try:
+            for item in items:
+                ready = finished()
+                if (work := work_for(item)) is None:
+                    ready.append(item)
+                else:
+                    running.append((item, thread.submit(work)))
+                yield from ready
+        except Exception:
+            yield from finished()
+            raise
+        yield from finished()
+
+
+def packing(rows: object, rows_min: int) -> Work | None:
+    """Return the work of compressing the Arrow columns of rows that are stored as they are."""
+    if not isinstance(rows, Rows) or len(rows) <= rows_min:
+        return None
+    columns = [column for _, _, column in rows.stored_columns() if column.is_arrow]
+    return partial(list, (column.packed for column in columns)) if columns else None
