@@ -11,6 +11,7 @@ from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.model.encoding.arrow_columns import as_arrow
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.execution_ids import make_id
 from tests.components.builders import a_call
 from tests.connectors.sql_steps import opened, refused, step
@@ -55,7 +56,7 @@ async def test_a_list_gives_the_rows_of_single_upserts(db, match, key):
 
 
 async def upsert_arrays(db, given, match):
-    table = rows_of(given, {})
+    table = Rows.of_values(given)
     table = table.with_columns({name: as_arrow(one) for name, one in table.columns.items()})
     async with (
         opened(db.settings) as client,

@@ -3,9 +3,8 @@
 Invariant: if several rows of an upsert have the same `match` values, the last one wins.
 """
 
-import asyncio
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -165,7 +164,7 @@ class PostgresqlWriter(TableWriter):
             return
         can_copy = traits.is_plain and not traits.sets_identity and len(runs) == 1
         if can_copy and not match:
-            await self._copy(*await _encoded(rows, range(rows.count)))
+            await self._copy(*await tables.computed(rows.count, partial(_encoded, rows)))
             return
         template = statements.UPDATE_OR_INSERT if match else statements.INSERT
         if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
@@ -264,28 +263,26 @@ class PostgresqlWriter(TableWriter):
         """Update the stored rows and copy the others, or return False without writing."""
         is_integer = self.columns[key].name in INTEGER_TYPES
         keys = list(map(int if is_integer else str, rows.columns[key].values))
-        stored = await stored_keys(
+        lookup = stored_keys(
             await self.driver(),
             quoted_name(self.table),
             tables.quoted(self.connection, key),
             keys,
             share_max=_STORED_SHARE_MAX if traits.can_reorder else 0,
         )
+        columns = rows.columns.values()  # Reading `array` decompresses a column.
+        stored, _ = await tables.computed_during(lookup, lambda: [one.array for one in columns])
         if stored is None:
             return False
         if not stored:
-            await self._copy(*await _encoded(rows, range(rows.count)))
+            await self._copy(*await tables.computed(rows.count, partial(_encoded, rows)))
             return True
         old = [at for at, one in enumerate(keys) if one in stored]
         statement = await self._statement(template, rows, [key], old)
         new = (at for at, one in enumerate(keys) if one not in stored)
-        encoding = asyncio.create_task(_encoded(rows, new))
-        try:
-            await loops.fetch(await self.driver(), *statement)
-            await self._copy(*await encoding)
-        finally:
-            if not encoding.cancel() and not encoding.cancelled():
-                encoding.exception()
+        update = loops.fetch(await self.driver(), *statement)
+        _, encoded = await tables.computed_during(update, lambda: _encoded(rows.take(list(new))))
+        await self._copy(*encoded)
         return True
 
     async def _copy(self, columns: list[str], lines: bytes) -> None:
@@ -378,14 +375,9 @@ class PostgresqlWriter(TableWriter):
         await self.connection.execute(text(_DISABLE), {"names": list(settings)})
 
 
-async def _encoded(rows: TableRows, indexes: Iterable[int]) -> tuple[list[str], bytes]:
-    """Return the columns and the `COPY` lines of some rows."""
-
-    def encode() -> tuple[list[str], bytes]:
-        columns = rows.take(list(indexes)).columns
-        return list(columns), copy_lines(columns.values())
-
-    return await tables.computed(rows.count, encode)
+def _encoded(rows: TableRows) -> tuple[list[str], bytes]:
+    """Return the columns and the lines for `COPY`."""
+    return list(rows.columns), copy_lines(rows.columns.values())
 
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:

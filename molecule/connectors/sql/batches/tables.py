@@ -2,7 +2,7 @@
 
 import asyncio
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from molecule.model.encoding.columns import Column, Kind
@@ -17,12 +17,25 @@ FEW_ROWS: Final = 200
 INTEGER: Final = rb"(?:0|-?[1-9][0-9]{0,18}+)"
 """An integer in its only spelling."""
 _QUOTED_VALUE: Final = re.compile(r'"(.*?)"(?: is out of range.*| HINT: .*| DETAIL: .*)?$')
+_Answer = TypeVar("_Answer")
 _Result = TypeVar("_Result")
 
 
 async def computed(count: int, compute: Callable[[], _Result]) -> _Result:
     """Call a function that works on `count` rows, in a thread if they are many."""
     return compute() if count <= FEW_ROWS else await asyncio.to_thread(compute)
+
+
+async def computed_during(
+    query: Awaitable[_Answer], compute: Callable[[], _Result]
+) -> tuple[_Answer, _Result]:
+    """Call a function in a thread while the database answers a query, and return both results."""
+    computing = asyncio.get_running_loop().run_in_executor(None, compute)
+    try:
+        return await query, await computing
+    finally:
+        if not computing.cancel() and not computing.cancelled():
+            computing.exception()
 
 
 def quoted(connection: "AsyncConnection", *names: str) -> str:
