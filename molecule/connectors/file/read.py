@@ -19,7 +19,6 @@ from typing import Any, BinaryIO, Final
 
 from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.batches.pipelining import packing, pipelined
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
 from molecule.component.failed_records import BAD_RECORD, FailedRecordList
@@ -56,6 +55,7 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import nest, shared_type, unnest
+from molecule.pipelining import packing, pipelined
 from molecule.scratch_files import spooled
 
 _CHUNK_BYTES: Final = 256 * 1024

@@ -9,7 +9,6 @@ from typing import Any
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import BatchListStep
 from molecule.component.batches.mapping import names_for, without_failed
-from molecule.component.batches.pipelining import packing, pipelined
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -20,6 +19,7 @@ from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import Family, parse, unnest, widest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
 from molecule.model.type_inheritance import inherited_types
+from molecule.pipelining import packing, pipelined
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 from molecule.steps.lists.aggregate_inputs import (
     WHOLE_VALUE,

@@ -3,12 +3,10 @@
 Invariant: no digit is lost, except in the conversions that a layout's column types ask for.
 """
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, closing
-from functools import cache, partial
+from contextlib import ExitStack
+from functools import cache
 from io import BytesIO
-from itertools import chain
 from typing import Any, Final
 
 import orjson
@@ -16,7 +14,6 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from molecule.component import sql_columns
-from molecule.component.batches.pipelining import pipelined
 from molecule.component.formats.layouts import ParquetLayout
 from molecule.component.formats.parquet_database import ParquetDatabase, error_summary
 from molecule.component.formats.writers.callback_file import CallbackFile
@@ -47,11 +44,12 @@ def _write(
     batches: Iterable[Rows], columns: list[sql_columns.Column], write: Callable[[bytes], None]
 ) -> None:
     schema = pa.schema((column.name, arrow_type(column.kind)) for column in columns)
-    pieces: deque[bytes] = deque()
+    pieces: list[bytes] = []
 
     def flush() -> None:
         # `write` is not called from inside Arrow, so that its exceptions arrive unchanged.
-        write(b"".join([pieces.popleft() for _ in range(len(pieces))]))
+        write(b"".join(pieces))
+        pieces.clear()
 
     groups = _row_groups(_tables(batches, columns, schema))
     group = next(groups, None)
@@ -62,15 +60,10 @@ def _write(
         store_decimal_as_integer=True,
         use_dictionary=_repetitive(group) if group else False,
     ) as writer:
-        if group is not None:
-            groups, group = chain(iter([group]), groups), None
-
-        def write_group(table: Any) -> None:
-            writer.write_table(table.combine_chunks())
-
-        with closing(pipelined(groups, lambda table: partial(write_group, table))) as written:
-            for _ in written:
-                flush()
+        while group is not None:
+            writer.write_table(group.combine_chunks())
+            flush()
+            group = next(groups, None)
     flush()
 
 

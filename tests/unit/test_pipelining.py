@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from molecule.component.batches.pipelining import pipelined
+from molecule.pipelining import pipelined
 
 
 def test_each_item_follows_its_work():

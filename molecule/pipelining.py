@@ -3,7 +3,7 @@
 This pays only for work that releases the interpreter lock, such as Arrow's.
 """
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TypeVar
@@ -14,9 +14,7 @@ _Item = TypeVar("_Item")
 Work = Callable[[], object]
 
 
-def pipelined(
-    items: Iterable[_Item], work_for: Callable[[_Item], Work | None]
-) -> Generator[_Item, None, None]:
+def pipelined(items: Iterable[_Item], work_for: Callable[[_Item], Work | None]) -> Iterator[_Item]:
     """Yield each item after its work, if any, is done. Items and errors keep their order."""
     running: list[tuple[_Item, Future[object]]] = []
 
