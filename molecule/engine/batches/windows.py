@@ -59,19 +59,22 @@ def load_requests(run: Run, frame: Effects) -> None:
     if frame.batching is not None:
         size = min(size, current.value.count)
     loaded = run.lists.documents(remaining.between(0, size))
-    _replace_remaining(frame, [*loaded, *remaining.between(size, remaining.count)])
+    rest = remaining.between(size, remaining.count)
+    # Every request's checkpoint lists the blocks, and a window alone is small enough for one.
+    _replace_remaining(frame, DocumentList([*loaded, *rest], in_one_block=all(map(is_batch, rest))))
     inputs, started_at_ms = frame.sequence.documents, frame.started_at_ms
     progress.record_step(run, frame.node, inputs, 0, started_at_ms, done=frame.removed)
 
 
 def replace_current(frame: Effects, parts: list[Document]) -> None:
     """Replace the current batch by its parts, and remove the finished documents from the input."""
-    _replace_remaining(frame, [*parts, *frame.sequence.documents.items[frame.next + 1 :]])
+    rest = frame.sequence.documents.items[frame.next + 1 :]
+    _replace_remaining(frame, DocumentList([*parts, *rest]))
 
 
-def _replace_remaining(frame: Effects, remaining: list[Document]) -> None:
+def _replace_remaining(frame: Effects, remaining: DocumentList) -> None:
     frame.removed += count_documents(frame.sequence.documents.items[: frame.next])
-    frame.sequence.documents = DocumentList(remaining)
+    frame.sequence.documents = remaining
     frame.next = frame.unchanged = 0
 
 

@@ -31,7 +31,6 @@ from molecule.engine.protocol.instructions import (
     ResumePoint,
 )
 from molecule.engine.recovery import resume_points, version_checks
-from molecule.engine.state import document_lists
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
@@ -132,7 +131,7 @@ class Committer:
             request_deadlines.leaves_within_ms(run, frame),
             request_deadlines.under_way_ms(run, frame),
             target_of(frame.node, request),
-            document_lists.block_of(effect_codec.encode_request(request)).reference,
+            effect_codec.request_block(frame).reference,
             frame.node.verify is not None,
         )
 

@@ -69,7 +69,7 @@ def encode(
         tree["held_at"] = frame.held_at
     if frame.node.effect is Effect.ONCE and frame.request is not None and frame.key:
         tree["key"] = frame.key
-        tree["request"] = block(block_of(encode_request(frame.request)))
+        tree["request"] = block(request_block(frame))
         if frame.request is not None and frame.request.types:
             tree["types"] = nest(frame.request.types)
         if frame.batching is not None and frame.batching.refused:
@@ -115,6 +115,13 @@ def restore(
         frame.request = replace(request(tree["request"]), types=unnest(tree.get("types", "")))
         frame.is_known_not_done = tree.get("known", False)
     return frame
+
+
+def request_block(frame: Effects) -> Block:
+    """Return the current request as a block, which its intent and its checkpoints share."""
+    if frame.encoded is None or frame.encoded[0] is not frame.request:
+        frame.encoded = frame.request, block_of(encode_request(frame.request))
+    return frame.encoded[1]
 
 
 def encode_request(request: Request | None) -> bytes:

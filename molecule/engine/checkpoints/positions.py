@@ -105,7 +105,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     if run.may_repeat:
         tree["may_repeat"] = True
     if run.load is not None:
-        tree[load_progress.FIELD] = asdict(run.load)
+        tree[load_progress.FIELD] = run.load
     if run.held.reasons:
         tree["held"] = run.held.encode()
     if run.key_renewal is not None:
@@ -280,7 +280,7 @@ class _FrameEncoder:
         self.names: dict[Digest, DocumentRef] = {}
 
     def documents(self, listed: DocumentList) -> list[Any]:
-        return [self._block(block) for block in listed.blocks()]
+        return list(map(self._block, listed.blocks())) if listed.items else []
 
     def sequence(self, sequence: Sequence, *, is_unread: bool = False) -> dict[str, Any]:
         tree: dict[str, Any] = {
@@ -412,7 +412,8 @@ class _FrameEncoder:
         return {"inputs": self.documents(inputs)}
 
     def _block(self, block: Block) -> dict[str, Any]:
-        self.names.update((part.digest, part) for part in block.holds)
+        for part in block.holds:
+            self.names[part.digest] = part
         if block.reference is None:
             return {"inline": orjson.Fragment(block.content)}
         digest = block.reference.digest

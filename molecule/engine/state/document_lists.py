@@ -117,6 +117,7 @@ class DocumentList:
         "_batches",
         "_by_id",
         "_counted_until",
+        "_in_one_block",
         "_named_until",
         "_rest",
         "_rest_until",
@@ -128,8 +129,10 @@ class DocumentList:
         "window",
     )
 
-    def __init__(self, items: Iterable[Document] = ()) -> None:
+    def __init__(self, items: Iterable[Document] = (), *, in_one_block: bool = False) -> None:
         self.items: list[Document] = list(items)
+        self._in_one_block = in_one_block
+        """Whether the list will not grow, so that one block can hold all of it."""
         self._sealed: list[Block] = []
         self._sealed_until = 0
         self._rest: list[Block] = []
@@ -238,7 +241,7 @@ class DocumentList:
     def blocks(self, omitted: int = 0) -> list[Block]:
         """Return the list as encoded blocks, without the last `omitted` of the unencoded items."""
         stop = len(self.items) - omitted
-        full = stop // BLOCK_DOCUMENTS * BLOCK_DOCUMENTS
+        full = 0 if self._in_one_block else stop // BLOCK_DOCUMENTS * BLOCK_DOCUMENTS
         while self._sealed_until < full:
             end = self._sealed_until + BLOCK_DOCUMENTS
             self._sealed += _encode_blocks(self.items[self._sealed_until : end])

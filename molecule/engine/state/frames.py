@@ -24,6 +24,7 @@ from molecule.component.streaming_split import START, Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
+from molecule.engine.state.document_lists import Block as EncodedBlock
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.id_set import IdSet
 from molecule.engine.state.parents import Parents
@@ -200,6 +201,8 @@ class Effects:
     """The current request. For `once` it is stored in the position, so a repeat sends the
     same one.
     """
+    encoded: tuple[Request | None, EncodedBlock] | None = None
+    """The request that was last encoded for a checkpoint, and its block."""
     pages: Pages | None = None
     """The pages received for the current document, if its result has more."""
     is_fresh: bool = False

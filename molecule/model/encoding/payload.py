@@ -34,11 +34,7 @@ def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -
     With `in_order`, keys keep their order. Use it when an execution will resume with these
     documents.
     """
-    entries, option = to_entries(documents), 0 if in_order else orjson.OPT_SORT_KEYS
-    if len(entries) > 1 and isinstance(documents[-1].value, Batch):
-        # The documents before a batch rarely need the slow walk that tags it.
-        return b"[" + b",".join(_encode(entry, option) for entry in entries) + b"]"
-    return _encode(entries, option)
+    return encode_value(to_entries(documents), in_order=in_order)
 
 
 def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
@@ -86,18 +82,19 @@ def without_types(payload: bytes) -> bytes:
 
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:
     """Encode any document value as bytes. Keys are sorted unless `in_order` is set."""
-    return _encode(value, 0 if in_order else orjson.OPT_SORT_KEYS)
+    option, tags = 0 if in_order else orjson.OPT_SORT_KEYS, 0
 
+    def tag(content: Any) -> Any:
+        nonlocal tags
+        if not isinstance(content, bytes | Stored):
+            return lossless_json.serializable(content)  # Raises the error for its type.
+        tags += 1
+        return _add_tags(content)
 
-def _encode(value: Any, option: int) -> bytes:
-    try:
-        plain = lossless_json.dumps(value, option=option)
-    except TypeError:
-        pass  # The value contains bytes or an unsupported type.
-    else:
-        # Fast path: no key looks like a tag, so the value needs no tagging.
-        if not _has_tag_key(plain):
-            return plain
+    encoded = lossless_json.dumps(value, default=tag, option=option)
+    if b"$" not in encoded or (encoded.count(b'"$bytes"') == tags and b'"$map"' not in encoded):
+        return encoded
+    # One of the value's own keys may look like a tag. Only this much slower walk escapes it.
     return lossless_json.dumps(_add_tags(value), option=option)
 
 

@@ -95,6 +95,9 @@ class AssignmentClient:
         self._limits = limits
         self._rules = rules
         self._redactor = redactor or Redactor()
+        self._references: tuple[DocumentRef, ...] = ()
+        """The references of the last payload. A long list repeats them in every checkpoint."""
+        self._encoded_references = b""
         self.sent = SentTotals()
         """The requests that the next checkpoint or the end of the attempt will report."""
 
@@ -298,8 +301,11 @@ class AssignmentClient:
             )
             body.sent_to.extend(sent)
         outcomes: Sequence[w.WordOutcome] = ()
+        message = w.FromWorker()
+        for command in commands:
+            message.word.commands.add().CopyFrom(command)
         try:
-            answer = await self._call_with_retry(w.FromWorker(word=w.Word(commands=commands)))
+            answer = await self._call_with_retry(message)
             outcomes = answer.outcomes
             for outcome in outcomes:
                 if not outcome.applied:
@@ -321,10 +327,16 @@ class AssignmentClient:
         Large content is first stored on a majority of voters. `refers_to` lists the stored
         documents that the content refers to.
         """
-        named = [_reference(reference) for reference in refers_to]
+        references = tuple(refers_to)
+        if references != self._references:
+            named = c.Payload(refers_to=map(_reference, references))
+            self._references, self._encoded_references = references, named.SerializeToString()
+        result = c.Payload.FromString(self._encoded_references)
         if len(content) <= self._limits.payload_inline_bytes_max:
-            return c.Payload(inline=content, refers_to=named)
-        return c.Payload(stored=await self.put(content), refers_to=named)
+            result.inline = content
+        else:
+            result.stored.CopyFrom(await self.put(content))
+        return result
 
     async def put(self, content: bytes) -> c.DocumentRef:
         """Store bytes on a majority of voters, and return a reference to them.
@@ -359,22 +371,27 @@ class AssignmentClient:
         answer: Answer | None = None,
         outputs: Sequence[StepOutput] = (),
     ) -> c.Command:
-        return c.Command(
-            version=1,
-            record_checkpoint=c.RecordCheckpoint(
-                execution=self._execution,
-                token=self._token,
-                sequence=checkpoint.sequence,
-                position=await self.to_payload(checkpoint.position, checkpoint.refers_to),
-                steps=step_records(await self._redactor.notes_async(steps), self._limits),
-                dead_letters=await self._dead_letters(dead_letters),
-                consumed=checkpoint.consumed,
-                undo=checkpoint.undo,
-                caught_errors=checkpoint.caught_errors,
-                answer=_http_answer(answer),
-                samples=await self._samples(outputs),
-            ),
+        # Fill the command in place, because a constructor serializes and parses its arguments.
+        command = c.Command(version=1)
+        body = command.record_checkpoint
+        body.execution, body.token, body.sequence = (
+            self._execution,
+            self._token,
+            checkpoint.sequence,
         )
+        body.position.CopyFrom(await self.to_payload(checkpoint.position, checkpoint.refers_to))
+        body.undo, body.caught_errors = checkpoint.undo, checkpoint.caught_errors
+        if steps:
+            body.steps.extend(step_records(await self._redactor.notes_async(steps), self._limits))
+        if dead_letters:
+            body.dead_letters.extend(await self._dead_letters(dead_letters))
+        if checkpoint.consumed:
+            body.consumed.extend(checkpoint.consumed)
+        if (response := _http_answer(answer)) is not None:
+            body.answer.CopyFrom(response)
+        if outputs:
+            body.samples.extend(await self._samples(outputs))
+        return command
 
     async def _samples(self, outputs: Sequence[StepOutput]) -> list[c.StepSample]:
         # Redacting a large document takes long enough to endanger the lease.

@@ -8,6 +8,7 @@ Invariant: a document that any stored record references has a count above zero.
 
 import re
 from collections.abc import Iterable, Iterator
+from operator import attrgetter
 from typing import Final
 
 from google.protobuf.message import DecodeError, Message
@@ -23,6 +24,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 _RULES: Final = 6
 """First rules version that records the log index since which a document is referenced."""
 _DIGEST: Final = re.compile(rb"[0-9a-f]{64}")
+_digest_of: Final = attrgetter("digest")
 
 
 def signal_slot(signal: SignalId) -> str:
@@ -55,6 +57,17 @@ def replace_payload(
     if state.rules_version < _RULES:
         release(state, changes, previous.digests)
         return store_payload(state, changes, owner, slot=slot, payload=payload)
+    is_inline = not payload.HasField("stored")
+    if (
+        is_inline
+        and previous.digests
+        and previous.digests == tuple(map(_digest_of, payload.refers_to))
+    ):
+        # Thousands of checkpoints in a row can refer to the same batches of a long list.
+        changes.payloads.append(PayloadRow(owner, slot, payload))
+        for digest in previous.digests:  # A scrub must know every document that an entry uses.
+            changes.documents[digest] = state.documents[digest].count
+        return PayloadSummary(len(payload.inline), previous.digests)
     summary = store_payload(state, changes, owner, slot=slot, payload=payload)
     release(state, changes, previous.digests)
     return summary

@@ -67,3 +67,10 @@ def test_blocks_that_become_one_hold_their_own_documents(monkeypatch: pytest.Mon
 
 def documents_of(blocks: Iterable[Block]) -> list[Document]:
     return [document for block in blocks for document in decode_documents(block.content)]
+
+
+def test_a_window_is_one_block() -> None:
+    given = documents(*range(600))
+    blocks = DocumentList(given, in_one_block=True).blocks()
+    assert len(blocks) == 1
+    assert documents_of(blocks) == list(given)

@@ -289,3 +289,17 @@ def test_only_what_is_parked_is_given_up() -> None:
     assert reason(replica.say(fail_parked=give_up)) == "wrong_state"
     assert isinstance(replica.assign("e1"), Applied)
     assert reason(replica.say(fail_parked=give_up)) == "wrong_state"
+
+
+def test_checkpoints_with_the_same_references_count_them_once() -> None:
+    replica = Replica()
+    token = replica.start("e1")
+    for sequence, digests in enumerate(["ab", "ab", "ab", "bc", "bc"], 1):
+        references = [wire.DocumentRef(digest=digest) for digest in digests]
+        position = wire.Payload(inline=b"x" * sequence, refers_to=references)
+        result = replica.checkpoint("e1", token, sequence, position=position)
+        assert [row.payload for row in result.changes.payloads] == [position]
+        counts = {digest: use.count for digest, use in replica.state.documents.items()}
+        assert counts == dict.fromkeys(digests, 1)
+        assert counts.items() <= result.changes.documents.items()
+    assert replica.end("e1", token).changes.documents == {"b": 0, "c": 0}
