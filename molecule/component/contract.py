@@ -170,6 +170,21 @@ class FailedRecord:
     message: str
     details: Mapping[str, str] | None = None
     """The location of the cause: any of `file`, `file_line` and `column`."""
+    fields: Mapping[str, Any] | None = field(default=None, kw_only=True, compare=False)
+    """For a record that cannot be parsed, the fields that were readable, for its business keys."""
+
+
+@dataclass(frozen=True, slots=True)
+class Receipt:
+    """The counts with which a target has confirmed a write of `sent` records.
+
+    `skipped` counts the records that it left alone for a known reason, such as a delete without a
+    match. Any other record that is neither accepted nor in `Reply.failed_records` raises an alert.
+    """
+
+    sent: int
+    accepted: int
+    skipped: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,6 +223,8 @@ class Reply:
     """
     types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False)
     """The SQL types that the fields of `values` and `upcoming` have at their source."""
+    receipt: Receipt | None = field(default=None, kw_only=True, compare=False)
+    """The target's own counts for this request, if it reports any."""
 
 
 class ReportSent(Protocol):

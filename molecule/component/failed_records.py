@@ -25,10 +25,12 @@ class RecordBlock:
     def __iter__(self) -> Iterator[FailedRecord]:
         yield self.first
         if self.others:
-            for position, value, message, details in payload.decode_value(
+            for position, value, message, details, fields in payload.decode_value(
                 zlib.decompress(self.others)
             ):
-                yield FailedRecord(position, value, self.first.code, message, details)
+                yield FailedRecord(
+                    position, value, self.first.code, message, details, fields=fields
+                )
 
 
 class FailedRecordList(Collection[FailedRecord]):
@@ -44,7 +46,10 @@ class FailedRecordList(Collection[FailedRecord]):
         recent = self._recent
         is_full = len(recent) == _BLOCK_RECORDS or self._recent_bytes >= _BLOCK_BYTES
         if recent and (is_full or record.code != recent[0].code):
-            fields = [(one.position, one.value, one.message, one.details) for one in recent[1:]]
+            fields = [
+                (one.position, one.value, one.message, one.details, one.fields)
+                for one in recent[1:]
+            ]
             content = zlib.compress(payload.encode_value(fields, in_order=True), 1)
             self._blocks.append(RecordBlock(recent[0], len(recent), content))
             recent.clear()
