@@ -8,7 +8,7 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 `test` do I/O.
 """
 
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
@@ -101,6 +101,8 @@ class StepContext:
     """HTTP responses added by the `respond` step. The engine sends them with its next command."""
     rejected: list[tuple[Document, StepError]] | None = None
     """The documents that a list step has rejected, or None if a bad document fails the step."""
+    groups: list[Callable[[], Iterable[Any]]] | None = field(default=None, kw_only=True)
+    """If records are tracked, receives `Grouping.memberships` of a step that forms groups."""
 
     def reject(self, document: Document, error: StepError) -> None:
         """Apply `on_error` to one input of a list step, which must then leave that input out.

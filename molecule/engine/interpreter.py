@@ -32,6 +32,7 @@ from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
     redriven_variables,
+    step_accounting,
     variable_access,
 )
 from molecule.engine.operations import (
@@ -101,7 +102,7 @@ class Interpreter:
         limits: Limits,
         observer: StepObserver | None = None,
     ) -> None:
-        self._run = Run(process, facts, limits)
+        self._run = Run(process, facts, limits, step_accounting.on_completed)
         self._run.observer = observer
         self._committer = Committer()
         self._suspension: Suspension | None = None
@@ -122,6 +123,8 @@ class Interpreter:
         elif not suspension.ends_with(run, event):
             return []
         self._settle()
+        if suspension is not None and run.ledger.journal and run.is_busy and not run.continuations:
+            self._committer.flush(run)  # Each further event may suspend the interpreter again.
         while suspension is not None and suspension.events and not run.continuations:
             self._apply(suspension.events.popleft())
             self._settle()
@@ -176,6 +179,10 @@ class Interpreter:
             if not compensation.start_for_execution(run, failure):
                 break
             self._advance()
+        if run.ledger.needs_batches:
+            run.with_batches(run.steps[0], run.ledger.settle)
+        elif run.ledger.pending:
+            run.ledger.settle()
 
     def pause(self) -> list[Instruction]:
         """Return a commit that saves all progress, so that the attempt can end early.
@@ -343,6 +350,7 @@ def _place_inputs(run: Run) -> None:
     first = None if run.inputs else _NO_INPUT
     inputs, error = DocumentList(run.inputs), run.parent_context.error
     run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
+    step_accounting.on_start(run, inputs)
     if inputs.has_batches:
         progress.of(run)
     if run.facts.begins_at:

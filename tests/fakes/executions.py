@@ -157,6 +157,7 @@ class CommittedState:
     """The resolution of each open intent, by effect key."""
     steps: dict[EffectKey, str] = field(default_factory=dict)
     words: int = 0
+    journal: list = field(default_factory=list)
     notes: list[StepNote] = field(default_factory=list)
     dead_letters: list[tuple[Any, str]] = field(default_factory=list)
     intents_ever: list[EffectKey] = field(default_factory=list)
@@ -277,7 +278,7 @@ class Execution:
         """Return the facts that the interpreter needs in addition to the process."""
         name, origin = ExecutionId(self.name), ExecutionId(self.origin or self.name)
         facts = ExecutionFacts(name, origin, NOW_MS, 7, settle_ms=2_750, begins_at=self.begins_at)
-        return replace(facts, assume=self.assume)
+        return replace(facts, assume=self.assume, keeps_journal=True)
 
     def choose(self, choices: list[Instruction]) -> Instruction:
         """Choose the pending instruction that completes next."""
@@ -395,6 +396,7 @@ class Execution:
                 kept.intents = {key: how for key, how in kept.intents.items() if how in ("", "ask")}
             kept.blobs.update({blob.digest: blob.content for blob in item.checkpoint.blobs})
         kept.notes.extend(item.steps)
+        kept.journal.extend((self.name, part) for part in item.journal)
         kept.failure_names.extend(one.step for one in item.outputs if one.is_failure)
         letters = list(rejected_records.expand(item.dead_letters))
         kept.dead_letters.extend((letter.document.value, letter.failure.code) for letter in letters)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from molecule.model.encoding import payload
 from tests.fakes.batched_execution import BATCH_SIZES
 from tests.fakes.executions import a_process
+from tests.generated import accounting
 from tests.generated.cases import TIMES, TYPES, registry
 from tests.generated.reference.errors import Outcome
 from tests.generated.reference.ordering import all_steps
@@ -44,8 +45,11 @@ def build(case):
         if step["type"] == "call":
             step["process"] = step["id"]
             called[step["id"]] = "trigger: {type: called}\n" + _as_yaml(step.pop("steps"))
+    options = "options: {track: {row: id}}\n" if case.seed % 2 else ""
     try:
-        return a_process(_as_yaml(steps), registry=registry(), called=called, tables=_TABLES)
+        return a_process(
+            options + _as_yaml(steps), registry=registry(), called=called, tables=_TABLES
+        )
     except AssertionError as error:
         raise InvalidCase(str(error)) from None
 
@@ -142,7 +146,7 @@ def check(case):
     concurrent = [step for step in steps if step["type"] == "foreach" and "concurrency" in step]
     unordered = {step["id"] for step in all_steps(concurrent)}
     expected, process = _aspects(model, unordered) if model else {}, build(case)
-    expected["lost types"] = []
+    expected["lost types"] = expected["accounting mistakes"] = []
     idempotent = {one.id for one in process.definition.all_steps() if one.type not in ONCE}
     chance = random.Random(case.seed)
     chosen = History(chance.choice(BATCH_SIZES), checkpoints_often=chance.random() < 0.5)
@@ -156,7 +160,8 @@ def check(case):
         except Exception as error:  # noqa: BLE001 - reported as a difference, and shrunk
             return Difference(type(error).__name__, history, "no error", traceback.format_exc(-4))
         repeatable = idempotent if history.crashes or not model else ()
-        for aspect, value in _observe(run, repeatable, unordered).items():
+        counted = accounting.aspects(case, run, is_resumed=bool(history.outage))
+        for aspect, value in (_observe(run, repeatable, unordered) | counted).items():
             is_free = history.resolves_late and aspect.startswith("order")
             if not is_free and expected.setdefault(aspect, value) != value:
                 failure = run.finishes[-1].failure

@@ -17,6 +17,7 @@ from molecule.expression.expression import Expression, Expressions
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import ProcessName, StepId
+from molecule.model.records.tally import StepFacts
 from molecule.model.settings import node_software, optional_extras
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 
@@ -283,6 +284,35 @@ class RereadPlan:
 
 
 @dataclass(frozen=True, slots=True)
+class StepFlow:
+    """The position of a step in the flow of records."""
+
+    facts: StepFacts
+    via: tuple[str, ...]
+    """The earlier steps that may have given the input new ids."""
+    via_after: tuple[str, ...]
+    """The same for the output. It is the same object if the step keeps the ids."""
+    upstream: frozenset[str]
+    """The steps whose business keys the output inherits. The empty step is the input."""
+    is_final: bool
+    """Whether no write awaits a record that this step has delivered or filtered."""
+    is_opaque: bool
+    """Whether the output cannot be attributed to single inputs."""
+    is_unpacked: bool
+    """Whether the input was combined and then split again."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordFlow:
+    """The flow of each step by its path, in file order; see `record_flow.py`."""
+
+    steps: Mapping[str, StepFlow] = field(default_factory=dict)
+    trigger: str = ""
+    is_load: bool = False
+    """Whether a single input only starts a read, and is no record itself."""
+
+
+@dataclass(frozen=True, slots=True)
 class ProcessDefinition:
     """A complete process. `connections` and `tables` are the names of those it uses."""
 
@@ -306,6 +336,7 @@ class ProcessDefinition:
     retries_bodies: bool = True
     """False if no `try` in the process has `retries`."""
     rereads: RereadPlan = field(default_factory=RereadPlan)
+    flow: RecordFlow = field(default_factory=RecordFlow)
 
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""

@@ -13,6 +13,7 @@ from molecule.config import Limits
 from molecule.definition.process import (
     compensation,
     fast_failover,
+    record_flow,
     rereads,
     spread_checks,
     subprocess_calls,
@@ -153,6 +154,7 @@ class _ProcessParser:
             reads_environment="environment" in self.reader.engine.read,
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
             rereads=rereads.plan(steps),
+            flow=record_flow.plan(steps, trigger),
             state=variables.read(
                 self.root, self.steps, options=options, trigger=trigger, steps=steps
             ),

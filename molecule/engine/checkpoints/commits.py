@@ -14,7 +14,7 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
-from molecule.engine.flow import compensation, undelivered_rows
+from molecule.engine.flow import compensation, step_accounting, undelivered_rows
 from molecule.engine.operations import (
     child_executions,
     effects,
@@ -116,6 +116,7 @@ class Committer:
                 tuple(updates.outputs.values()),
                 signal_checks.for_commit(run),
                 tuple(run.quoted.items()),
+                run.ledger.journal.take() if run.ledger.journal else (),
             )
         )
 
@@ -196,6 +197,8 @@ class Committer:
             run.caught_errors,
             tuple(run.quoted.items()),
             rows=None if is_resumable or run.load is None else run.load.totals,
+            journal=run.ledger.journal.take() if run.ledger.journal else (),
+            tally=b"" if run.facts.part_of else run.ledger.tally(),
             resume_point=self._resume_point(run, failure) if is_kept and failure else None,
             held=run.held if is_held else None,
         )
@@ -206,6 +209,7 @@ class Committer:
         if refusal := resume_points.refusal(run):
             return ResumePoint(failure.step, affected, refusal)
         length = resume_points.rewind(run)
+        step_accounting.start_again(run)
         try:
             checkpoint = self._checkpoint(run)
         except (TypeError, RecursionError):

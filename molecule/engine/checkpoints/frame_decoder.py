@@ -76,6 +76,7 @@ class FrameDecoder:
             first=tree.get("first"),
         )
         sequence.unmatched_depth = tree.get("unmatched")
+        sequence.left = tree.get("left", 0)
         sequence.is_incomplete = tree.get("lacks", False)
         if self.variables is not None:
             sequence.state_at_start = self.variables.of_step(tree.get("variables"))

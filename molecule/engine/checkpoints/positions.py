@@ -50,6 +50,7 @@ from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
+from molecule.model.records import tally
 from molecule.model.runtime.execution_states import WaitReason
 
 VERSION: Final = 2
@@ -102,6 +103,10 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         "failure": run.failure.to_dict() if run.failure else None,
         "ended": run.has_ended,
     }
+    if run.ledger.mode:
+        tree[tally.FIELD] = run.ledger.encode()
+    if run.ledger.keyed:
+        tree["keyed"] = list(map(list, run.ledger.keyed.items()))
     if run.may_repeat:
         tree["may_repeat"] = True
     if run.load is not None:
@@ -191,6 +196,8 @@ def restore(
     run.documents_failed = tree["documents_failed"]
     if load_progress.FIELD in tree:
         run.load = LoadProgress(**tree[load_progress.FIELD])
+    run.ledger.restore(tree.get(tally.FIELD))
+    run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
     run.key_renewal = tree.get("key_renewal")
     run.caught_errors = tree.get("caught_errors", 0)
@@ -291,6 +298,8 @@ class _FrameEncoder:
             tree["first"] = sequence.first
         if sequence.unmatched_depth is not None:
             tree["unmatched"] = sequence.unmatched_depth
+        if sequence.left and not isinstance(sequence.inner, Local):
+            tree["left"] = sequence.left
         if sequence.is_incomplete:
             tree["lacks"] = True
         if sequence.error is not None:

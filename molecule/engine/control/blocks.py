@@ -13,6 +13,7 @@ from itertools import chain, filterfalse
 from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
+from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import windows
 from molecule.engine.batches.continuations import must_defer
 from molecule.engine.control import parallel_paths, repeat_loop
@@ -50,6 +51,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.list_operations import are_same_batches
 from molecule.engine.state.run_state import Run
 from molecule.model.document import count_documents
+from molecule.model.records.journal import Kind
 
 
 def start(
@@ -109,6 +111,8 @@ def start_paths(
         is_present = run.lists.has_output(inputs, present)
         absent = filterfalse(is_present, run.lists.ids(inputs))
         frame.lost.update(filterfalse(run.lists.searchable(present).find, absent))
+    for name in filter(waiting.get, node.spec.closed_paths):
+        failure_accounting.set_aside(run, node, waiting[name].items, Kind.CAUGHT, name)
     only_routes = node.built_in_type in ("decision", "route") and inputs.has_batches
     if (
         only_routes
@@ -218,6 +222,7 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
         if catch is not None and not _all_inputs_returned(run, block):
             run.count_caught(block.node)
             remaining = _remaining_inputs(run, block)
+            failure_accounting.on_caught(run, block, remaining.items, failure.code)
             undelivered_rows.on_caught(run, block, catch, remaining, failure)
             _start_stage(run, block, catch, remaining, failure)
             return
@@ -332,6 +337,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
         if following is not None:
             catch, failed = following
             run.count_caught(block.node, failed.count)
+            failure_accounting.on_caught(run, block, failed.items)
             undelivered_rows.on_caught(run, block, catch, failed)
             _start_stage(run, block, catch, failed, None)
             return

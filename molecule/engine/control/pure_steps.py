@@ -72,6 +72,9 @@ def proceed(run: Run, frame: Batched) -> None:
     context = step_contexts.for_batch(run, sequence, node, documents[0])
     if error_catching.rejects_rows(sequence, node):
         context = replace(context, rejected=[])
+    if is_whole and run.ledger.journal is not None:
+        sequence.groups = []
+        context = replace(context, groups=sequence.groups)
     is_shared = step_contexts.share_names(run, sequence, documents)
     names_of = None if is_shared else step_contexts.NameResolver(run, sequence).names
     keeps_parents = run.process.definition.reads_parent

@@ -26,7 +26,7 @@ from molecule.engine.flow import (
     variable_access,
     whole_list_operations,
 )
-from molecule.engine.operations import effects, waits
+from molecule.engine.operations import effects, request_accounting, waits
 from molecule.engine.protocol.events import BatchesRan, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunStep, StepNote
@@ -101,6 +101,7 @@ def advance(run: Run, sequence: Sequence) -> None:
             return
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
         operation.batching = writes.batching_for(run, sequence, node)
+        request_accounting.count(run, operation, "received", sequence.count)
         effects.proceed(run, operation)
         return
     if streaming.should_stream(sequence):
@@ -113,7 +114,8 @@ def _join_list(run: Run, sequence: Sequence, node: StepNode) -> bool:
     """Make a short list the one input of its operation; return False if no request follows."""
     is_empty = step_contexts.empty_id_suffix(node) in sequence.documents[0].id
     rejects_rows = run.facts.batches and error_catching.rejects_rows(sequence, node)
-    if rejects_rows and not is_empty and unpacking.takes_whole_batches(node):
+    needs_rows = rejects_rows or (run.facts.batches and run.ledger.journal is not None)
+    if needs_rows and not is_empty and unpacking.takes_whole_batches(node):
 
         def start() -> None:
             pure_steps.start(run, sequence, node)
@@ -246,9 +248,15 @@ def _run_step(run: Run, frame: Local) -> None:
         place = step_contexts.NameResolver(run, sequence)
         each = tuple(map(place.names, documents))
         rejects = error_catching.rejects_rows(sequence, node)
+        sequence.groups = [] if run.ledger.journal else None
         contexts_of: tuple[StepContext, ...] = (
             StepContext(
-                node.path, each[0], run.process.tables, each=each, rejected=[] if rejects else None
+                node.path,
+                each[0],
+                run.process.tables,
+                each=each,
+                rejected=[] if rejects else None,
+                groups=sequence.groups,
             ),
         )
     else:

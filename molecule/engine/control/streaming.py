@@ -11,8 +11,15 @@ from functools import partial
 
 from molecule.component.streaming_split import START
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import windows
-from molecule.engine.flow import body_retries, error_catching, step_contexts, step_outcomes
+from molecule.engine.flow import (
+    body_retries,
+    error_catching,
+    step_accounting,
+    step_contexts,
+    step_outcomes,
+)
 from molecule.engine.operations import child_executions
 from molecule.engine.protocol.events import PartsRead
 from molecule.engine.protocol.failures import Failure
@@ -23,6 +30,7 @@ from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
+from molecule.model.records.journal import Kind
 
 BAD_RECORD = "bad_record"
 """The error code of a record that cannot be read."""
@@ -86,6 +94,9 @@ def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
         )
         return
     run.count_output(block.node, len(batch.documents) + len(batch.bad))
+    step_accounting.on_streamed(run, block, batch.documents)
+    unread = [bad.document for bad in batch.bad]
+    failure_accounting.on_bad_records(run, block.node, unread, Kind.REJECTED, BAD_RECORD)
     for bad in batch.bad:
         failure = Failure(
             ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path, details=bad.details

@@ -46,6 +46,7 @@ def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
     the steps after each enclosing block.
     """
     copy = _copy_with_only(sequence, document)
+    sequence.left += 1
     block = sequence.parent
     if block is None:
         if not run.sorted_order and _has_sort(sequence.steps[: sequence.index]):

@@ -12,6 +12,7 @@ from molecule.component import failed_records
 from molecule.component.contract import Emit, FailedRecord
 from molecule.component.http_response import Answer
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
+from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import body_retries, dead_letter_parents, error_catching, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
@@ -27,10 +28,12 @@ from molecule.model.field_types import (
     nest,
 )
 from molecule.model.naming.ids import DocumentId
+from molecule.model.records.journal import Kind
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
 OUTPUT_ERROR_CODE = "output"
 """The error code of a step that succeeded but whose result cannot be stored in the document."""
+_HANDLED_AS = {OnError.CONTINUE: Kind.CONTINUED, OnError.DROP: Kind.DROPPED}
 
 
 def with_values(
@@ -138,9 +141,12 @@ def apply_on_error(
         run.progress.results += 1  # must be committed before any effect that depends on it
     if node.on_error is not OnError.FAIL:
         undelivered_rows.on_error_applied(run, sequence, node, document, failure)
+        kind = _HANDLED_AS.get(node.on_error, Kind.REJECTED)
+        failure_accounting.on_error(run, sequence, document, kind, failure.code)
     match node.on_error:
         case OnError.FAIL:
             if error_catching.catch_document(run, sequence, document, failure):
+                failure_accounting.on_diverted(run, sequence)
                 return []
             run.fail_step(sequence, failure)
             return None
@@ -181,6 +187,8 @@ def dead_letter_records(
             mark_missing(sequence, is_wanted=is_dropped)
             run.register_parent(sequence, document)
             run.count_output(node, block.count)
+        kind = Kind.DROPPED if is_dropped else Kind.REJECTED
+        failure_accounting.on_refused(run, node, parent, block, kind)
         if is_dropped:
             run.count_caught(node, block.count)
             continue

@@ -69,6 +69,8 @@ def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) 
         "letters": run.dead_letter_count,
         "not_kept": run.is_redrive,
     }
+    if run.ledger.keyed:
+        head["keyed"] = dict(run.ledger.keyed)
     if run.variables is not None:
         head["variables"] = run.variables.pack()
     listed = [Document(HEADER_ID, head), *item, *_parents(run, sequence, item)]
@@ -88,6 +90,7 @@ def unpack_input(run: Run, documents: SequenceOf[Document]) -> tuple[Document, .
         tuple(head["rounds"]), error, dead_letters, is_redrive=head["not_kept"]
     )
     stored_quotes.add(run, head)
+    run.ledger.keyed = {name: list(steps) for name, steps in head.get("keyed", {}).items()}
     if run.variables is not None:
         run.variables.current = run.variables.unpack(head["variables"])
     count = head["documents"]
@@ -116,6 +119,8 @@ def pack_result(
         "ended": run.has_ended,
         "failure": failure.to_dict() if failure is not None else None,
     }
+    if run.ledger.mode:
+        head["tally"] = run.ledger.encode()
     if run.keeps_failure_share:
         head["failure_share"] = run.failure_share.encode()
     if run.held.reasons:
@@ -177,6 +182,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
     if "failure_share" in header:
         run.failure_share.add(header["failure_share"])
     stored_quotes.add(run, header)
+    run.ledger.add(header.get("tally"))
     run.held.add(header.get("held"))
     run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:

@@ -17,6 +17,7 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
+from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import lookups, progress, windows, writes
 from molecule.engine.flow import (
     compensation,
@@ -31,6 +32,7 @@ from molecule.engine.operations import (
     in_doubt,
     operation_progress,
     rejected_rows,
+    request_accounting,
     request_deadlines,
     retries,
     shared_effect_keys,
@@ -64,6 +66,7 @@ from molecule.model.field_types import (
     FieldTypes,
 )
 from molecule.model.naming.ids import EffectKey
+from molecule.model.records.journal import Kind
 from molecule.model.runtime.execution_states import WaitReason
 
 _DETAIL_LENGTH_MAX = 1_000
@@ -76,6 +79,7 @@ def proceed(run: Run, frame: Effects) -> None:
             break
         if not frame.batch and frame.batching is not None:
             if error_catching.has_failed_input(frame.sequence, _current(frame)):
+                failure_accounting.on_diverted(run, frame.sequence)
                 frame.next += 1
                 continue
             if _start_batch(run, frame, frame.batching):
@@ -89,13 +93,16 @@ def proceed(run: Run, frame: Effects) -> None:
                 return
         item = frame.batch[0]
         if error_catching.has_failed_input(frame.sequence, item.document):
+            failure_accounting.on_diverted(run, frame.sequence)
             operation_progress.finish_document(frame, [])
         elif item.request is None:
+            request_accounting.count(run, frame, "bypassed")
             operation_progress.finish_document(frame, [item.document])
         elif isinstance(item.request, Failure):
             if not _fail_document(run, frame, item.document, item.request):
                 return
         elif item.values is not None:
+            request_accounting.on_reply(run, frame, Reply())
             operation_progress.count_result(run, frame)
             if not _apply_values(run, frame, item.values, item.types):
                 return
@@ -258,6 +265,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     if frame.batching is not None and frame.batching.span:
         _on_batch_written(run, frame, frame.batching, event)
         return
+    request_accounting.on_reply(run, frame, event.reply)
     if answered := event.reply.upcoming:
         for (item, _), result in zip(operation_progress.upcoming(frame), answered, strict=False):
             item.values, item.types = result, event.reply.types
@@ -289,6 +297,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         operation_progress.finish_document(frame, outputs)
         return
     if event.reply.ends:
+        request_accounting.on_output(run, frame, ())
         step_outcomes.mark_lost(
             frame.sequence, frame.sequence.documents[frame.next], is_wanted=True
         )
@@ -306,6 +315,9 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
 def _on_batch_written(run: Run, frame: Effects, state: Batching, event: RequestPerformed) -> None:
     if frame.node.effect is Effect.ONCE:
         run.confirm(frame.key, "sent")
+    request_accounting.on_batch_written(
+        run, frame, writes.current(frame), state.refused, event.reply
+    )
     writes.on_written(frame, state, event.duration_us)
     _finish_batch(run, frame, state, event.reply)
 
@@ -371,7 +383,9 @@ def _apply_values(
     if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
         outputs = [document]  # the compensation succeeded even if its reply is unusable
     if isinstance(outputs, Failure):
+        request_accounting.count(run, frame, "late")
         return _fail_document(run, frame, document, outputs)
+    request_accounting.on_output(run, frame, outputs)
     operation_progress.finish_document(frame, outputs)
     return True
 
@@ -492,8 +506,12 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
             operation_progress.count_result(run, frame)
             compensation.register_effect(run, frame, None)
             if frame.batching is not None and frame.batching.span:
+                items, refused = writes.current(frame), frame.batching.refused
+                request_accounting.on_batch_written(run, frame, items, refused, Reply())
                 _finish_batch(run, frame, frame.batching, Reply())
-            elif frame.sequence.dropped:
+                return
+            request_accounting.on_reply(run, frame, Reply())
+            if frame.sequence.dropped:
                 outputs = resume_points.late_outputs(run, frame, None, None)
                 operation_progress.finish_document(frame, outputs)
             else:
@@ -517,6 +535,7 @@ def _abandon(run: Run, frame: Effects) -> None:
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
     for document in run.lists.documents([_current(frame)]):
+        failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
         letter = dead_letter_parents.attach(run, frame.sequence, document)
         run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
         step_outcomes.mark_lost(frame.sequence, document)

@@ -22,6 +22,7 @@ from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
+from molecule.model.records.journal import JournalPart
 from molecule.model.runtime.execution_states import ExecutionState
 
 
@@ -307,6 +308,7 @@ class Commit:
     signal_check: SignalCheck | None = None
     quoted: tuple[tuple[str, str], ...] = ()
     """The secrets that replies have contained, which the shell redacts from what users read."""
+    journal: tuple[JournalPart, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -356,6 +358,9 @@ class Finish:
     """The documents of long lists that were read and written, if the execution finishes."""
     resume_point: ResumePoint | None = None
     held: HeldProgress | None = None
+    journal: tuple[JournalPart, ...] = ()
+    tally: bytes = b""
+    """The counts of all attempts; see `model/records/tally.py`."""
 
     @property
     def document_count(self) -> int:

@@ -3,7 +3,7 @@
 import hashlib
 
 from molecule.definition.process import step_roles
-from molecule.engine.flow import step_contexts
+from molecule.engine.flow import step_accounting, step_contexts
 from molecule.engine.protocol.events import BatchesRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows, StepNote
@@ -36,6 +36,7 @@ def start_matching(run: Run, sequence: Sequence, input_depth: int) -> bool:
     is_lookup = is_lookup and not (run.may_repeat or _is_retry(run))  # It may have been a list.
     if source is None or not documents or (is_lookup and not source.is_always_list):
         sequence.unmatched_depth = None
+        step_accounting.on_matched(run, node, documents, is_reread=False)
         return False
     # Otherwise a new owner could read other rows, and take that for a change of the source.
     if source.combined_by and run.waits_for_commit(sequence):
@@ -72,7 +73,9 @@ def on_matched(run: Run, frame: Local, event: BatchesRan) -> None:
     for detail in event.notes:
         note = StepNote(node.path, node.type, run.now_ms, event.duration_us, 0, 0, detail=detail)
         run.record_in_timeline(sequence, node, note)
+    is_reread = [one.id for one in outcome.onward] != [one.id for one in sequence.documents]
     sequence.documents = DocumentList(outcome.onward)
+    step_accounting.on_matched(run, node, sequence.documents, is_reread=is_reread)
     run.ready.append(sequence)
 
 

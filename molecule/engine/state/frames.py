@@ -13,10 +13,10 @@ Invariant: only the interpreter changes frames, and each frame holds everything 
 """
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Final
+from typing import Any, Final
 
 from molecule.component.child_execution import PART
 from molecule.component.contract import Request
@@ -79,6 +79,10 @@ class Sequence:
     """Set until the previous step's output is matched; see `MatchRows.input_depth`."""
     needs: int | None = None
     """The number of external results that must be committed before the current step starts."""
+    left: int = 0
+    """The number of inputs that have left the current step, because they failed or are in doubt."""
+    groups: list[Callable[[], Iterable[Any]]] | None = None
+    """The `StepContext.groups` of the current step."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

@@ -52,12 +52,14 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.engine.state.parents import Parents
+from molecule.engine.state.record_ledger import RecordLedger
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, count_documents
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
 from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
+from molecule.model.records.journal import JournalWriter
 from molecule.model.runtime import document_samples, failed_steps
 from molecule.model.settings.limits import FEW_DEAD_LETTERS
 
@@ -104,6 +106,8 @@ class ExecutionFacts:
     """Whether to report a `ResumePoint` if the execution fails."""
     batches_dead_letters: bool = True
     """Whether the cluster can store dead letters in batches."""
+    keeps_journal: bool = False
+    """Whether the cluster stores the record journal of a process that tracks business keys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +200,14 @@ class Run:
     resume_refusal = ""
     """The reason why the execution cannot be resumed at that step."""
 
-    def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
+    def __init__(
+        self,
+        process: RunnableProcess,
+        facts: ExecutionFacts,
+        limits: Limits,
+        on_completed: "Callable[[Run, Sequence, DocumentList], None] | None" = None,
+    ) -> None:
+        self._on_completed = on_completed
         self.process = process
         self.facts = facts
         self.limits = limits
@@ -272,6 +283,9 @@ class Run:
         self.note_count, self.dead_letter_count = 0, 0
         self.documents_failed = 0
         self.failure_share = FailureShare()
+        self.ledger = RecordLedger(process.definition.flow)
+        if facts.keeps_journal and process.definition.options.track:
+            self.ledger.journal = JournalWriter()
         self.quoted: dict[str, str] = {}
         """The secrets that replies have contained, with the names of their credentials."""
         self.stored_quotes: dict[str, str] = {}
@@ -422,7 +436,9 @@ class Run:
         if sources and self.facts.has_key_sets and sequence.steps[sequence.index].path in sources:
             inputs = sequence.documents
             sequence.unmatched_depth = min((item.id.count(".") for item in inputs), default=0)
-        sequence.documents = documents
+        if self._on_completed is not None:
+            self._on_completed(self, sequence, documents)
+        sequence.documents, sequence.left, sequence.groups = documents, 0, None
         sequence.index += 1
         sequence.inner = sequence.needs = None
         self.ready.append(sequence)
@@ -506,7 +522,7 @@ class Run:
         waiting = list(sequences)
         while waiting:
             sequence = waiting.pop()
-            sequence.dropped = True
+            sequence.dropped, self.ledger.is_interrupted = True, 1
             if isinstance(sequence.inner, Paused) and sequence.inner.is_part:
                 continue
             if isinstance(sequence.inner, Effects | Local | Batched | Paused):

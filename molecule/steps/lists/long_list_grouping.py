@@ -103,6 +103,12 @@ class Grouping:
             values = Rows(len(batch.members), batch.members.columns, batch.members.whole)
             self._members.append(spill(source, values))
         self.leaders.finish()
+        if (groups := source.context(Rows(0)).groups) is not None:
+            groups.append(self.memberships)
+
+    def memberships(self) -> Iterator[tuple[Rows, list[int]]]:
+        """Yield the ids of each batch, and the position of the first row of each row's group."""
+        return zip((read() for read, _ in self._heads), self.leaders, strict=True)
 
     def __iter__(self) -> Iterator[Groups]:
         if len(self._heads) == 1:

@@ -13,6 +13,7 @@ from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
+from molecule.model.records import journal
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
@@ -48,6 +49,7 @@ def execution_facts(
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,
         has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
         keeps_failures=keeps_failures,
+        keeps_journal=order.rules >= journal.RULES,
         # Both need the same rules version.
         keeps_resume_point=keeps_failures and order.batches and parent is None,
     )

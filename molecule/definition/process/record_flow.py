@@ -1,0 +1,173 @@
+"""Work out how records flow through a process, for its balance and its record journal."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import (
+    OutputMode,
+    RecordFlow,
+    StepFlow,
+    StepNode,
+    TriggerNode,
+)
+from molecule.model.records.tally import Role, StepFacts
+
+FILE_CONNECTORS: Final = frozenset({"file", "ftp", "sftp", "smb", "object"})
+_CONVERSIONS: Final = ("data.", "pgp.", "cache.", "table.get", "sql.lookup", "dedup", "diff")
+_ONE_TO_ONE: Final = frozenset({"map", "set", "log", "message", "sort", "running_total"})
+_SPLITTING: Final = frozenset({"", "split", "xml.split", "script", "join", "data.decompress"})
+_FOLLOWED: Final = frozenset({"combine", "xml.combine", "aggregate", "join", "diff"})
+"""The list steps whose output can be attributed to their inputs."""
+_DESTINATION_FIELDS: Final = ("table", "object", "stream")
+
+
+@dataclass(frozen=True, slots=True)
+class _Position:
+    """The history of the documents that reach a step."""
+
+    system: str
+    source: str = ""
+    packer: str = ""
+    via: tuple[str, ...] = ()
+    upstream: frozenset[str] = frozenset({""})
+    is_handler: bool = False
+    is_unpacked: bool = False
+
+
+def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> RecordFlow:
+    """Return the flow of a process. The steps of `verify` have none."""
+    flows: dict[str, StepFlow] = {}
+    system = trigger.connection or trigger.type
+    _walk(steps, _Position(system), flows, writes_after=False, writes_beside=False)
+    facts = [flow.facts for flow in flows.values() if not flow.facts.is_handler]
+    targets = [one for one in facts if one.role == Role.TARGET]
+    reads = any(flow.facts.role == Role.SOURCE and not flow.via for flow in flows.values())
+    reads = reads and (not targets or any(one.source for one in targets))
+    return RecordFlow(flows, system, reads and trigger.type in ("manual", "schedule"))
+
+
+def _walk(
+    steps: Sequence[StepNode],
+    at: _Position,
+    flows: dict[str, StepFlow],
+    *,
+    writes_after: bool,
+    writes_beside: bool,
+) -> _Position:
+    last_write = max((index for index, step in enumerate(steps) if _writes([step])), default=-1)
+    for index, step in enumerate(steps):
+        role, has_later = _role(step), writes_after or index < last_write
+        after = _after(step, role, at)
+        system = after.system if role is Role.SOURCE else _system(step)
+        facts = StepFacts(step.path, role.value, system, at.source, at.packer, int(at.is_handler))
+        is_final = not writes_beside and not (role is Role.TARGET and has_later)
+        flow = flows[step.path] = StepFlow(
+            facts,
+            at.via,
+            after.via,
+            after.upstream - {step.path},
+            is_final,
+            _is_opaque(step),
+            at.is_unpacked,
+        )
+        for undo in [one for one in step_roles.nested(step.undo) if step_roles.delivers(one)][-1:]:
+            flows[undo.path] = replace(
+                flow, facts=facts._replace(path=undo.path, role=Role.UNDO.value)
+            )
+        at = _walk_paths(step, after, flows, writes_after=has_later, writes_beside=writes_beside)
+    return at
+
+
+def _walk_paths(
+    step: StepNode,
+    at: _Position,
+    flows: dict[str, StepFlow],
+    *,
+    writes_after: bool,
+    writes_beside: bool,
+) -> _Position:
+    """Return the position after a step's paths."""
+    is_fork, start = step.spec.per == "block:paths", at
+    for index, (name, steps) in enumerate(step.paths.items()):
+        is_closed = name in step.spec.closed_paths
+        is_handler = start.is_handler or is_closed or name.startswith("catch.")
+        others = list(step.paths.values())[index + 1 if step.type == "branch" else 0 :]
+        beside = is_fork and (
+            writes_after or any(_writes(one) for one in others if one is not steps)
+        )
+        end = _walk(
+            steps,
+            replace(start, is_handler=is_handler),
+            flows,
+            writes_after=writes_after,
+            writes_beside=writes_beside or beside,
+        )
+        if (
+            (is_fork and name != step.component.take)
+            or is_closed
+            or name == "finally"
+            or getattr(step.component, "into", None)
+        ):
+            continue
+        main = end if end.via != start.via and is_handler == start.is_handler else at
+        via = tuple(dict.fromkeys((*at.via, *end.via)))
+        at = replace(main, via=via, upstream=at.upstream | end.upstream)
+    return at
+
+
+def _after(step: StepNode, role: Role, at: _Position) -> _Position:
+    at = replace(at, upstream=frozenset({step.path, *(() if _is_opaque(step) else at.upstream)}))
+    splits = role is Role.VARYING and step.kind == "step" and step.built_in_type in _SPLITTING
+    if not (splits or role is Role.SOURCE or step_roles.combines(step)):
+        return at
+    is_unpacked = bool(at.packer) and step.type in ("split", "xml.split")
+    packer = step.path if role is Role.PACK else at.packer if step.type == "script" else ""
+    at = replace(at, via=(*at.via, step.path), packer=packer, is_unpacked=is_unpacked)
+    if role is not Role.SOURCE:
+        return at
+    return replace(
+        at, source=step.path, system=_system(step) if step.kind == "operation" else at.system
+    )
+
+
+def _role(step: StepNode) -> Role:
+    if step.paths or step.spec.per.startswith("block") or step.spec.returns:
+        return Role.BLOCK
+    replaces = step.output.mode is OutputMode.REPLACE
+    if step.kind == "operation":
+        connector, _, action = step.type.partition(".")
+        if step.type.startswith(_CONVERSIONS) or (
+            connector in FILE_CONNECTORS and action in ("move", "delete")
+        ):
+            return Role.VARYING
+        is_read = step.spec.reads_outside or step.type == "edi.receive"
+        if step_roles.delivers(step) and not is_read:
+            return Role.TARGET
+        return Role.SOURCE if replaces else Role.VARYING
+    if step.type in ("combine", "xml.combine"):
+        return Role.PACK
+    if step_roles.combines(step) and (step.type != "join" or step.config.has("others")):
+        return Role.SUMMARY
+    if replaces and (
+        step.type == "xml.split" or (step.type == "split" and step.config.has("format"))
+    ):
+        return Role.SOURCE
+    return Role.PLAIN if step.built_in_type in _ONE_TO_ONE else Role.VARYING
+
+
+def _is_opaque(step: StepNode) -> bool:
+    return step.kind == "step" and step_roles.combines(step) and step.built_in_type not in _FOLLOWED
+
+
+def _writes(steps: Sequence[StepNode]) -> bool:
+    return any(_role(step) is Role.TARGET for step in step_roles.nested(steps))
+
+
+def _system(step: StepNode) -> str:
+    """Name the system that a step uses, without any value from a document."""
+    config = step.config
+    values = (config.anything(name) for name in _DESTINATION_FIELDS if config.has(name))
+    names = [value for value in values if isinstance(value, str)]
+    return "/".join((step.connection or step.type, *names[:1]))

@@ -1,0 +1,1 @@
+"""Count the records of an execution, and write what happens to them to its record journal."""

@@ -1,0 +1,152 @@
+"""Record the origin and the business keys of documents.
+
+A key is taken from the first list that has it: the input, or else the output of a step. Later steps
+may give the same field another meaning, so they are not searched.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+from typing import Any
+
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition.process.model import StepFlow
+from molecule.engine.accounting import entries
+from molecule.engine.state.run_state import Run
+from molecule.expression.expression import Expression
+from molecule.expression.field_usage import field_usage
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
+from molecule.model.records.id_lists import IdList
+from molecule.model.records.journal import Heading, Kind, key_digests
+
+
+def record_input(run: Run) -> None:
+    """Record the execution's input."""
+    ledger = run.ledger
+    start = ledger.flow.steps.get(run.facts.begins_at)
+    head = Heading(Kind.INPUT, "", (), run.now_ms, system=ledger.flow.trigger)
+    if start is not None:
+        head = entries.heading(run, start, Kind.REDRIVEN)
+
+    def work() -> None:
+        for part in entries.parts(run, run.inputs):
+            ids, sources = entries.ids_of(part), list(map(_source, _properties(part)))
+            for name, group in groupby(enumerate(sources), lambda pair: pair[1][0]):
+                indexes = [index for index, _ in group]
+                lines = [sources[index][1] for index in indexes]
+                rows = lines if any(lines) else ()
+                entries.write(run, replace(head, detail=name), ids.take(indexes), rows=rows)
+        _record_keys(run, Heading(Kind.KEYS, "", head.via), _wanted(run, None), run.inputs)
+
+    entries.defer(run, run.inputs, work)
+
+
+def record_output(run: Run, flow: StepFlow, items: Sequence[Document]) -> None:
+    """Record the keys that first appear in a step's output."""
+    if items and _wanted(run, flow):
+        head = Heading(Kind.KEYS, flow.facts.path, flow.via_after)
+        entries.defer(run, items, lambda: _record_keys(run, head, _wanted(run, flow), items))
+
+
+def record_row_numbers(run: Run, flow: StepFlow, items: Sequence[Document]) -> None:
+    """Record the positions of rows that have received the ids of an earlier read."""
+    head = Heading(Kind.NUMBERED, flow.facts.path, flow.via_after)
+
+    def work() -> None:
+        counts: Counter[str] = Counter()
+        for ids in entries.id_lists(run, items):
+            rows: list[int] = []
+            for parent, group in groupby(ids, lambda name: name.rpartition(".")[0]):
+                before = counts[parent]
+                counts[parent] += len(list(group))
+                rows += range(before + 1, counts[parent] + 1)
+            entries.write(run, head, ids, rows=rows)
+
+    entries.defer(run, items, work)
+
+
+def _wanted(run: Run, flow: StepFlow | None) -> Mapping[str, Expression]:
+    track, keyed = run.process.definition.options.track, run.ledger.keyed
+    return {
+        name: expression
+        for name, expression in (track.items.items() if track else ())
+        if flow is None or flow.upstream.isdisjoint(keyed.get(name, ()))
+    }
+
+
+def _record_keys(
+    run: Run, head: Heading, wanted: Mapping[str, Expression], items: Sequence[Document]
+) -> None:
+    ledger, facts = run.ledger, run.facts
+    names = Names(
+        execution=run.bound_execution,
+        environment=run.bound_environment,
+        now_ms=facts.submitted_at_ms,
+        seed=facts.seed,
+    )
+    for part in entries.parts(run, items) if wanted else ():
+        ids = entries.ids_of(part)
+        keys = {name: _texts(ids, _evaluate(one, part, names)) for name, one in wanted.items()}
+        if (
+            ledger.journal is not None
+            and not head.step
+            and ledger.inputs == 1
+            and not run.is_redrive
+        ):
+            is_opaque = any(flow.is_opaque for flow in ledger.flow.steps.values())
+            ledger.journal.is_one_record = not is_opaque and all(one for _, one in keys.values())
+        for name, (own, texts) in keys.items():
+            if texts and head.step not in ledger.keyed.setdefault(name, []):
+                ledger.keyed[name].append(head.step)
+            entries.write(run, head, own, keys=key_digests(name, texts))
+
+
+def _evaluate(expression: Expression, part: Rows | list[Document], names: Names) -> list[Any]:
+    """Return each document's key. `a & "-" & b` has a value even without its fields."""
+    needed = set(field_usage(expression.source).required)
+    if isinstance(part, Rows) and part.names:
+        if needed and needed.isdisjoint(part.names):
+            return []
+        return expression.over(part, part.properties, names.with_properties(part.properties)).values
+    values: list[Any] = []
+    for document in part.documents() if isinstance(part, Rows) else part:
+        own = names.with_properties(document.properties) if expression.reads_properties else names
+        try:
+            is_absent = needed and needed.isdisjoint(document.fields or ())
+            values.append(None if is_absent else expression.value(document, own))
+        except StepError:
+            values.append(None)
+    return values
+
+
+def _texts(ids: IdList, values: list[Any]) -> tuple[IdList, list[str]]:
+    """Return the documents whose key is a string or a number, and their keys."""
+    if set(map(type, values)) == {str}:
+        return ids, values
+    indexes = [at for at, value in enumerate(values) if isinstance(value, str | int | float)]
+    return ids.take(indexes), [str(values[at]) for at in indexes]
+
+
+def _properties(part: Rows | list[Document]) -> list[Mapping[str, Any]]:
+    if not isinstance(part, Rows):
+        return [document.properties for document in part]
+    return [own for _, own in part.own.values] if part.own else [part.properties] * len(part)
+
+
+def _source(properties: Mapping[str, Any]) -> tuple[str, int]:
+    """Return the file or message of an input, and its line or 0."""
+    facts = properties.get(TRIGGER_PROPERTY)
+    if not isinstance(facts, dict):
+        return "", 0
+    if "file" in facts:
+        name = f"{facts['file']}/{facts['member']}" if "member" in facts else str(facts["file"])
+        return name, facts["line"] if type(facts.get("line")) is int else 0
+    if isinstance(message := facts.get("message"), dict) and "id" in message:
+        return f"message {message['id']}", 0
+    return next(
+        (f"{name} {facts[name]}" for name in ("queue", "site", "table") if name in facts), ""
+    ), 0

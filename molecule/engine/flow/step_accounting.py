@@ -1,0 +1,166 @@
+"""Account for the start of an execution and for the output of each step."""
+
+from collections.abc import Callable
+from collections.abc import Sequence as SequenceOf
+
+from molecule.component import document_lists
+from molecule.definition.process.model import StepFlow, StepNode
+from molecule.engine.accounting import business_keys, entries, list_changes
+from molecule.engine.flow import step_contexts
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Batched, Effects, Foreach, Paths, Sequence, Streamed, walk
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, count_documents
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
+from molecule.model.records.journal import Kind
+from molecule.model.records.tally import Role
+
+_COUNTED_BY_REQUEST = (Role.SOURCE, Role.TARGET, Role.UNDO)
+
+
+def on_start(run: Run, inputs: DocumentList) -> None:
+    """Account for the input of an execution that has no checkpoint."""
+    ledger = run.ledger
+    ledger.inputs = inputs.count
+    is_load = ledger.flow.is_load and ledger.inputs <= 1
+    ledger.mode = "redrive" if run.facts.begins_at else "load" if is_load else "records"
+    if ledger.journal is not None and run.facts.part_of is None:
+        business_keys.record_input(run)
+
+
+def start_again(run: Run) -> None:
+    """Reset the counts for a resume, which takes over only the unfinished documents."""
+    ledger = run.ledger
+    has_read = any("produced" in counts for counts in ledger.counts.values())
+    ledger.counts, ledger.inputs, ledger.is_interrupted = {}, 0, 0
+    ledger.mode = "load" if ledger.mode == "load" and not has_read else "redrive"
+    for sequence in walk(run.roots[0]):
+        match frame := sequence.inner:
+            case Effects():
+                left = count_documents(sequence.documents.items[frame.next :])
+                ledger.inputs += left
+                if counts_requests(run, frame.node):
+                    ledger.count(frame.node.path, "received", left)
+            case Foreach():
+                ledger.inputs += max(frame.inputs.count - frame.next * frame.size, 0)
+            case Paths():
+                ledger.inputs += sum(listed.count for listed in frame.waiting.values())
+            case Batched():
+                ledger.inputs += sequence.count - sequence.left
+            case _ if len(list(walk(sequence))) == 1:
+                ledger.inputs, sequence.left = ledger.inputs + sequence.count, 0
+            case _:
+                pass
+
+
+def counts_requests(run: Run, node: StepNode) -> StepFlow | None:
+    """Return the flow of a step whose documents are counted with each request."""
+    flow = run.ledger.flow.steps.get(node.path)
+    return (
+        flow
+        if flow and node.kind == "operation" and flow.facts.role in _COUNTED_BY_REQUEST
+        else None
+    )
+
+
+def on_completed(run: Run, sequence: Sequence, outputs: DocumentList) -> None:
+    """Account for the sequence's current step, which has output these documents."""
+    node, ledger = sequence.steps[sequence.index], run.ledger
+    flow = ledger.flow.steps.get(node.path)
+    if flow is None or flow.facts.role == "block" or isinstance(sequence.inner, Streamed):
+        return
+    if node.kind != "operation" or flow.facts.role not in _COUNTED_BY_REQUEST:
+        count = sequence.count - sequence.left
+        if node.type == "diff" and sequence.documents[0].id.endswith(
+            document_lists.packed_id("", node.path)
+        ):
+            count = len(sequence.documents[0].value) if count else 0
+        if count != outputs.count or flow.via_after is not flow.via:
+            _count_change(run, flow, count, outputs.count)
+            if ledger.journal is not None:
+                _record_change(run, sequence, flow, outputs.items)
+    if ledger.journal is not None and sequence.unmatched_depth is None and not node.spec.keeps:
+        business_keys.record_output(run, flow, tuple(outputs))
+
+
+def on_matched(run: Run, node: StepNode, outputs: DocumentList, *, is_reread: bool) -> None:
+    """Record the keys of rows whose ids are now final; see `recovery/row_identity.py`."""
+    if run.ledger.journal is not None and (flow := run.ledger.flow.steps.get(node.path)):
+        if is_reread:
+            business_keys.record_row_numbers(run, flow, tuple(outputs))
+        business_keys.record_output(run, flow, tuple(outputs))
+
+
+def on_streamed(run: Run, block: Streamed, records: SequenceOf[Document]) -> None:
+    """Account for the next records of a stored document."""
+    ledger, path, is_first = run.ledger, block.node.path, not block.cursor.next
+    ledger.count(path, "done", is_first)
+    ledger.count(path, "produced", len(records))
+    if ledger.journal is not None and (flow := ledger.flow.steps.get(path)):
+        if is_first:
+            entries.add(run, entries.heading(run, flow, Kind.READ), [block.inputs[block.next]])
+        business_keys.record_output(run, flow, records)
+
+
+def selector(
+    run: Run, sequence: Sequence, items: SequenceOf[Document]
+) -> Callable[[Rows | list[Document]], list[bool]]:
+    """Return a function that evaluates the current step's `when` later, for parts of `items`."""
+    node = sequence.steps[sequence.index]
+    if (when := node.when) is None:
+        return lambda part: [True] * len(part)
+    shared = step_contexts.for_batch(run, sequence, node, items[0]).names
+    is_shared = step_contexts.share_names(run, sequence, items)
+    names_of = step_contexts.NameResolver(run, sequence).names
+
+    def holds(document: Document) -> bool:
+        try:
+            return when.is_true(document, names_of(document))
+        except StepError:
+            return False
+
+    def select(part: Rows | list[Document]) -> list[bool]:
+        if not (isinstance(part, Rows) and is_shared):
+            return list(map(holds, part.documents() if isinstance(part, Rows) else part))
+        results = when.condition_over(
+            part, part.properties, shared.with_properties(part.properties)
+        )
+        return [value is True for value in results.values]
+
+    return select
+
+
+def _count_change(run: Run, flow: StepFlow, before: int, after: int) -> None:
+    path, role, count = flow.facts.path, flow.facts.role, run.ledger.count
+    if role in (Role.SOURCE, Role.PACK):
+        count(path, "produced", after)
+    if role == Role.SOURCE:
+        count(path, "done", before)
+    elif role == Role.PLAIN:
+        count(path, "lost", abs(before - after))
+    elif after > before:
+        count(path, "added", after - before)
+    else:
+        count(path, "removed" if role == Role.VARYING else "merged", before - after)
+
+
+def _record_change(run: Run, sequence: Sequence, flow: StepFlow, outputs: list[Document]) -> None:
+    node, role = sequence.steps[sequence.index], flow.facts.role
+    inputs, outputs = tuple(sequence.documents), list(outputs)
+    if isinstance(sequence.inner, Effects):
+        return  # Each request has recorded its own document.
+    if role == Role.SOURCE:
+        entries.add(run, entries.heading(run, flow, Kind.READ), inputs)
+    head = entries.heading(
+        run, flow, Kind.COMBINED if role in (Role.PACK, Role.SUMMARY) else Kind.FILTERED
+    )
+    if node.type == "diff":
+        names_of = step_contexts.NameResolver(run, sequence).names
+        list_changes.record_differences(run, node, inputs, outputs, names_of)
+    elif head.kind == Kind.FILTERED or node.type == "join":
+        list_changes.record_missing(run, head, inputs, outputs)
+    elif sequence.groups:
+        list_changes.record_groups(run, head, inputs, sequence.groups[-1])
+    else:
+        list_changes.record_one_group(run, flow, inputs, outputs, selector(run, sequence, inputs))

@@ -1,0 +1,108 @@
+"""Account for the requests of sources and targets, as each one ends."""
+
+from collections.abc import Collection, Sequence
+from typing import Any, Final
+
+from molecule.component.clients.dispatch_client import ExecutionStarted
+from molecule.component.contract import Reply
+from molecule.definition.process.model import StepFlow
+from molecule.definition.process.record_flow import FILE_CONNECTORS
+from molecule.engine.accounting import entries
+from molecule.engine.flow import step_accounting
+from molecule.engine.state.frames import Effects
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, count_documents
+from molecule.model.records.journal import Heading, Kind
+from molecule.model.records.tally import Role
+
+_LINKED: Final = frozenset({"dispatch", "queue.put", "site.send", "collect"})
+
+
+def count(run: Run, frame: Effects, name: str, number: int = 1) -> None:
+    """Add to a count of the step, if it is a source or a target."""
+    if step_accounting.counts_requests(run, frame.node):
+        run.ledger.count(frame.node.path, name, number)
+
+
+def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
+    """Account for a reply to the request of one document, which may be one page of several."""
+    if (flow := step_accounting.counts_requests(run, frame.node)) is None:
+        return
+    ledger, document = run.ledger, frame.sequence.documents[frame.next]
+    _count_receipt(run, flow, reply)
+    is_last = reply.next_request is None
+    if is_last:
+        ledger.count(frame.node.path, "done")
+        if (flow.facts.packer or reply.failed_records) and type(document.value) is list:
+            ledger.count(frame.node.path, "members", max(len(document.value) - 1, 0))
+    if ledger.journal is None:
+        return
+    body: Any = frame.request.body if frame.request is not None else None
+    fields = body if isinstance(body, dict) else {}
+    is_file = frame.node.type.partition(".")[0] in FILE_CONNECTORS
+    file = str(fields.get("path") or fields.get("key") or "") if is_file else ""
+    if flow.facts.role == Role.SOURCE:
+        if frame.pages is None:
+            entries.add(run, entries.heading(run, flow, Kind.READ, file), [document])
+    elif is_last:
+        head = _delivery(run, flow, reply, file)
+        if frame.node.type in _LINKED:
+            head.link = {
+                name: str(fields[name]) for name in ("queue", "process", "site") if name in fields
+            }
+            head.link |= {"type": frame.node.type, "effect_key": frame.key}
+            if isinstance(reply, ExecutionStarted):
+                head.link["execution"] = reply.execution
+        entries.add(run, head, [document])
+
+
+def on_output(run: Run, frame: Effects, outputs: Sequence[Document]) -> None:
+    """Account for the documents that follow from the current one."""
+    flow = run.ledger.flow.steps.get(frame.node.path)
+    if flow is None or flow.facts.role in (Role.TARGET, Role.UNDO):
+        return
+    count(run, frame, "produced", count_documents(outputs))
+    if not outputs:
+        count(run, frame, "empty")
+        if run.ledger.journal is not None:
+            document = frame.sequence.documents[frame.next]
+            entries.add(run, entries.heading(run, flow, Kind.FILTERED), [document])
+
+
+def on_batch_written(
+    run: Run, frame: Effects, items: Sequence[Document], refused: Collection[int], reply: Reply
+) -> None:
+    """Account for a write of several documents, without those at the indexes in `refused`."""
+    if (flow := step_accounting.counts_requests(run, frame.node)) is None:
+        return
+    ledger, path = run.ledger, frame.node.path
+    _count_receipt(run, flow, reply)
+    if frame.node.when is None and (ledger.journal is None or not refused):
+        ledger.count(path, "done", count_documents(items) - len(refused))
+        if ledger.journal is not None:
+            entries.add(run, _delivery(run, flow, reply), items)
+        return
+    head, select = _delivery(run, flow, reply), step_accounting.selector(run, frame.sequence, items)
+
+    def work() -> None:
+        (part,) = entries.parts(run, items)
+        written = [at for at, holds in enumerate(select(part)) if holds and at not in refused]
+        ledger.count(path, "done", len(written))
+        ledger.count(path, "bypassed", len(part) - len(refused) - len(written))
+        entries.write(run, head, entries.ids_of(part).take(written))
+
+    entries.defer(run, items, work)
+
+
+def _count_receipt(run: Run, flow: StepFlow, reply: Reply) -> None:
+    for name in ("sent", "accepted", "skipped") if reply.receipt else ():
+        run.ledger.count(flow.facts.path, name, getattr(reply.receipt, name))
+
+
+def _delivery(run: Run, flow: StepFlow, reply: Reply, file: str = "") -> Heading:
+    receipt, kind = reply.receipt, Kind.DELIVERED
+    if flow.facts.role == Role.UNDO:
+        kind = Kind.UNDONE
+    elif receipt and receipt.accepted + receipt.skipped + len(reply.failed_records) < receipt.sent:
+        kind = Kind.UNCONFIRMED
+    return entries.heading(run, flow, kind, file)

@@ -1,0 +1,223 @@
+"""Follow the records with one business key through a record journal."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.model.records.id_lists import descends, number_below
+from molecule.model.records.journal import Entry, Kind, Mark, entries
+from molecule.model.records.outcomes import ERRORS, Event, Journey, Origin
+
+UNREAD: Final = "unread"
+"""The id segment between a file and the records of it that could not be parsed."""
+_Journal = Sequence[tuple[str, Entry]]
+
+
+def journeys(
+    parts: Iterable[tuple[str, bytes]], digest: bytes, *, limit: int | None = None
+) -> list[Journey]:
+    """Return the journeys of the first `limit` records with a key.
+
+    `parts` has the execution and the content of each part, in commit order, for one execution and
+    its retries, resumes and redrives.
+    """
+    journal = [(execution, entry) for execution, content in parts for entry in entries(content)]
+    started = {name for name, one in journal if one.heading.kind in (Kind.INPUT, Kind.REDRIVEN)}
+    followers: list[_Follower] = []
+    for at, (execution, entry) in enumerate(journal):
+        if entry.heading.kind != Kind.KEYS:
+            for follower in followers:
+                follower.apply(at, is_resumed=execution not in started)
+        earlier = list(followers)
+        for name in entry.with_key(digest):
+            carrier = _Carrier(name, frozenset(entry.heading.via))
+            is_known = any(one.holds(carrier) for one in earlier) or any(
+                one.continues_as(execution, carrier) for one in earlier
+            )
+            if not is_known and (limit is None or len(followers) < limit):
+                journey = Journey(name, _origin(journal, at, carrier), execution)
+                followers.append(_Follower(journal, journey, carrier))
+        entry.release()
+    return [follower.journey for follower in followers]
+
+
+@dataclass(frozen=True, slots=True)
+class _Carrier:
+    """A document that holds the record, on the paths that have passed the steps `via`."""
+
+    name: str
+    via: frozenset[str]
+    combined_at: tuple[int, int] | None = None
+    """The positions of the entry in the journal and of the member in that entry."""
+
+
+class _Follower:
+    """Builds the journey of one record."""
+
+    def __init__(self, journal: _Journal, journey: Journey, carrier: _Carrier) -> None:
+        self._journal, self.journey, self._carriers = journal, journey, [carrier]
+        self._name = carrier.name
+        self._opaque: set[str] = set()
+        """The steps after which the record can only be recognised by its key."""
+        self._entered: set[str] = set()
+        """The same, including those after which it was recognised."""
+        self._enter(journey.execution)
+
+    def holds(self, other: _Carrier) -> bool:
+        return any(
+            descends(other.name, one.name)
+            and one.via <= other.via
+            and self._entered.isdisjoint(other.via - one.via)
+            for one in self._carriers
+        )
+
+    def continues_as(self, execution: str, carrier: _Carrier) -> bool:
+        """Take up a document with the record's key, if the record was waiting for one."""
+        if self._carriers and self._opaque.isdisjoint(carrier.via):
+            return False
+        if not self._carriers:
+            self._resolve("")
+        self._opaque -= carrier.via
+        self._carriers.append(carrier)
+        self._name = carrier.name
+        self._enter(execution)
+        return True
+
+    def apply(self, at: int, *, is_resumed: bool) -> None:
+        execution, entry = self._journal[at]
+        heading = entry.heading
+        if is_resumed and self._carriers:
+            self._enter(execution)
+        for carrier in list(self._carriers):
+            indexes = entry.related(carrier.name)
+            if not indexes or heading.kind == Kind.NUMBERED:
+                continue
+            if heading.kind == Kind.READ:
+                if heading.step in carrier.via and entry.ids[indexes[0]] != carrier.name:
+                    self._carriers.remove(carrier)  # The id may now belong to another row.
+            elif heading.kind == Kind.INPUT:
+                if carrier.via:
+                    self._carriers.remove(carrier)
+                else:
+                    self._resolve("")
+                    self._enter(execution)
+            elif own := [one for one in indexes if self._concerns(carrier, entry, one)]:
+                self._record(at, carrier, own)
+
+    def _concerns(self, carrier: _Carrier, entry: Entry, index: int) -> bool:
+        heading, name = entry.heading, entry.ids[index]
+        passed = set(heading.via)
+        if not descends(name, carrier.name) or not carrier.via <= passed:
+            inside = f"{heading.step}/"
+            is_around = all(step.startswith(inside) for step in carrier.via - passed)
+            return is_around and heading.kind in ERRORS and descends(carrier.name, name)
+        # A combined document has the id of its first member.
+        if any(one.combined_at and carrier.via < one.via <= passed for one in self._carriers):
+            return False
+        if (passed - carrier.via) & self._entered:
+            return False
+        is_member = heading.marks & Mark.BY_POSITION and name != carrier.name
+        if is_member and carrier.combined_at is not None:
+            return number_below(carrier.name, name) == self._rank(carrier)
+        return True
+
+    def _rank(self, carrier: _Carrier) -> int:
+        """Return the record's position in a combined document."""
+        at, index = carrier.combined_at or (0, 0)
+        step, rank, stop = self._journal[at][1].heading.step, 0, index
+        for _, entry in reversed(self._journal[: at + 1]):
+            if entry.heading.step == step and entry.into is not None:
+                rank += list(entry.into)[: stop if stop >= 0 else None].count(carrier.name)
+                stop = -1
+                if entry.related(carrier.name):
+                    break
+        return rank
+
+    def _record(self, at: int, carrier: _Carrier, indexes: list[int]) -> None:
+        (execution, entry), events = self._journal[at], self.journey.events
+        heading, names = entry.heading, [entry.ids[index] for index in indexes]
+        kind = Kind(heading.kind)
+        if kind in (Kind.FILTERED, Kind.COMBINED):
+            failed = {name for one in events if one.step == heading.step for name in one.unresolved}
+            indexes = [index for index in indexes if entry.ids[index] not in failed]
+            if not (names := [name for name in names if name not in failed]):
+                return
+        if kind is Kind.COMBINED and entry.into is None:
+            self._opaque.add(heading.step)
+            self._entered.add(heading.step)
+        elif entry.into is not None:
+            via = frozenset((*heading.via, heading.step))
+            self._carriers += (_Carrier(entry.into[index], via, (at, index)) for index in indexes)
+        if kind in (Kind.REDRIVEN, Kind.DELIVERED) and any(one.unresolved for one in events):
+            for name in names:
+                self._resolve(name, heading.step if kind is Kind.DELIVERED else None)
+        self._enter(execution)
+        is_piece = not descends(carrier.name, names[0])
+        is_shared = carrier.combined_at is not None or not descends(names[0], carrier.name)
+        facts = kind, execution, heading.step, heading.detail, heading.link
+        last = events[-1] if events else None
+        if last is None or (last.kind, last.execution, last.step, last.detail, last.link) != facts:
+            last = Event(
+                kind,
+                execution,
+                heading.step,
+                heading.at_ms,
+                heading.system,
+                heading.detail,
+                heading.link,
+                heading.marks,
+                [],
+                is_shared,
+                is_piece,
+            )
+            events.append(last)
+        last.documents = list(dict.fromkeys((*last.documents, *names)))
+        if kind in ERRORS:
+            last.unresolved.update(names)
+
+    def _resolve(self, name: str, step: str | None = None) -> None:
+        """Mark the errors of a document, or with "" of all documents, as taken up again."""
+        for event in self.journey.events:
+            if step in (None, event.step):
+                event.unresolved = event.unresolved - {name} if name else set()
+
+    def _enter(self, execution: str) -> None:
+        self.journey.execution = execution
+        if (execution, self._name) not in self.journey.documents:
+            self.journey.documents.append((execution, self._name))
+
+
+def _origin(journal: _Journal, stop: int, carrier: _Carrier) -> Origin:
+    """Return the innermost source of a document that the entry at `stop` introduces."""
+    origin, name = Origin(journal[stop][0]), carrier.name
+    file_id = ""
+    unread: list[int] = []
+    for execution, entry in journal[:stop]:
+        heading = entry.heading
+        if execution != origin.execution or not carrier.via.issuperset(heading.via):
+            continue
+        if heading.kind in ERRORS and entry.parent == f"{file_id}.{UNREAD}":
+            unread += map(int, entry.ids.entries)
+        if heading.kind not in (Kind.INPUT, Kind.REDRIVEN, Kind.READ, Kind.NUMBERED):
+            continue
+        for index in entry.related(name):
+            above = entry.ids[index]
+            if heading.kind == Kind.NUMBERED:
+                origin.row = entry.rows[index]
+            elif heading.kind != Kind.READ:
+                origin = Origin(execution, "", heading.system, heading.detail, at_ms=heading.at_ms)
+                origin.line = entry.rows[index] if entry.rows else 0
+                is_list = len(entry.ids) > 1 and not origin.line and above.isdecimal()
+                origin.row = int(above) + 1 if is_list else 0
+            elif heading.step in carrier.via and not descends(above, name):
+                is_unread = descends(name, f"{above}.{UNREAD}")
+                number = number_below(f"{above}.{UNREAD}" if is_unread else above, name)
+                source = heading.detail or (origin.name if heading.system == origin.system else "")
+                row = 0 if number is None else number + 1
+                origin = Origin(
+                    execution, heading.step, heading.system, source, row, 0, heading.at_ms
+                )
+                file_id, unread = "" if is_unread else above, []
+    for position in sorted(unread):
+        origin.row += position < origin.row
+    return origin

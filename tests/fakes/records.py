@@ -1,0 +1,33 @@
+"""Read the balance and the record journal of in-memory executions."""
+
+from dataclasses import asdict
+
+from molecule.model.records.balance import balance_of
+from molecule.model.records.journal import key_digest
+from molecule.model.records.journeys import journeys
+
+
+def balance(run):
+    finish = run.finishes[-1]
+    return balance_of(finish.tally, finish.state)
+
+
+def totals(run):
+    """Return the totals that are not zero."""
+    return {name: count for name, count in asdict(balance(run).totals).items() if count}
+
+
+def trace(value, *runs, name="row"):
+    """Return the journeys of a key, from only those parts that the cluster would read."""
+    digest = key_digest(name, str(value))
+    parts = (pair for run in runs for pair in run.kept.journal)
+    needed = [
+        (owner, part.content) for owner, part in parts if not part.keys or digest in part.keys
+    ]
+    return journeys(needed, digest)
+
+
+def outcomes(values, *runs):
+    """Return the outcomes of the records with these keys."""
+    states = {run.name: run.finishes[-1].state for run in runs}
+    return [one.outcome(states) for value in values for one in trace(value, *runs)]

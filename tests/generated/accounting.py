@@ -1,0 +1,58 @@
+"""Compare the balance and the record journal of a run with what its targets received."""
+
+from collections import Counter
+
+import orjson
+
+from molecule.definition.process import step_roles
+from molecule.model.records.id_lists import descends
+from tests.fakes import records
+from tests.generated.reference.steps import WRITES
+
+
+def aspects(case, run, *, is_resumed):
+    """Return the mistakes of a run, and the results that all runs of the case must share."""
+    is_completed = run.finishes[-1].state == "COMPLETED"
+    shared = {"accounting mistakes": list(_journal_mistakes(case, run)) if is_completed else []}
+    if records.balance(run).totals.unexplained:
+        shared["accounting mistakes"].append(records.balance(run))
+    if is_completed and not is_resumed:
+        shared["accounting mistakes"] += _count_mistakes(run)
+        shared["record outcomes"] = records.outcomes([row["id"] for row in case.rows], run)
+    return shared
+
+
+def _writes(run):
+    """Return the step and the document of each distinct write."""
+    keys = {key for key, _ in run.target.received}
+    return [
+        (step, name.partition("~")[0])
+        for step, _, name in (key.partition("/")[2].rpartition("/") for key in keys)
+    ]
+
+
+def _count_mistakes(run):
+    _, *lines = orjson.loads(run.finishes[-1].tally)
+    counted = Counter({facts[0]: raw.get("done", 0) for facts, raw in lines if facts[2] in WRITES})
+    written = Counter(step for step, _ in _writes(run))
+    is_right = counted >= written if run.process.definition.retries_bodies else counted == written
+    return [] if is_right else [("counted", counted, "written", written)]
+
+
+def _journal_mistakes(case, run):
+    steps = run.process.definition.all_steps()
+    if run.process.definition.options.track is None or any(map(step_roles.combines, steps)):
+        return
+    rejected = [(one.stood_at, one.document.id) for one in run.letters]
+    for position, row in enumerate(case.rows):
+        name = f"0.{position}" if case.is_read else str(position)
+        (journey,) = (one for one in records.trace(row["id"], run) if one.document == name)
+        for kind, actual in (("delivered", _writes(run)), ("rejected", rejected)):
+            events = (
+                event
+                for event in journey.events
+                if event.kind == kind and (kind == "rejected" or event.system in WRITES)
+            )
+            traced = {(event.step, one) for event in events for one in event.documents}
+            if traced != (own := {pair for pair in actual if descends(pair[1], name)}):
+                yield name, kind, traced, own
