@@ -219,6 +219,20 @@ class TriggerContext(Protocol):
     def report_warning(self, message: str) -> None:
         """Report a doubt about an event that was accepted, for the log and the trigger's status."""
 
+    def report_gap(self, message: str) -> None:
+        """Report input that the source discarded before it was read, which raises an alert.
+
+        The message names the source and the extent, such as a range of offsets.
+        """
+        self.report_warning(message)
+
+    def report_duplicate(self, source: str) -> None:
+        """Report input, such as a file, that the trigger itself skipped as a duplicate.
+
+        `submit` already reports the submissions whose idempotency key is known.
+        """
+        self.report_warning(f"{source} was skipped as a duplicate")
+
     def report_fired(self, late_ms: int) -> None:
         """Count a scheduled execution that fired `late_ms` after its due time."""
 

@@ -535,6 +535,14 @@ class StepError(MoleculeError):
         self.error_class = error_class
         self.error_code = error_code or error_class.value
 
+    @property
+    def is_login_rejected(self) -> bool:
+        """Whether the target rejected the connection's credential, so that logins must back off.
+
+        The code `credential` implies this, unless the fact `login_rejected` states otherwise.
+        """
+        return bool(self.facts.get("login_rejected", self.error_code == "credential"))
+
 
 ADVICE: Final[Mapping[str, str]] = {
     "internal": (

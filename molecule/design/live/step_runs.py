@@ -145,7 +145,7 @@ async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
         error = {"code": "timeout", "message": "no response in time", "step": item.step.path}
         return report | {"state": "IN_DOUBT", "error": error}
     if failure is not None:
-        is_definite = failure.error_class in failures.CERTAINLY_NOT_DONE
+        is_definite = failures.is_refusal(failure.error_class, failure.code)
         state = "FAILED" if is_definite else "IN_DOUBT"
         return report | {"state": state, "error": draft_runs.failure_view(failure)}
     return report | {

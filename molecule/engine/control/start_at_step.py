@@ -18,7 +18,7 @@ from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.block_results import into_field
 from molecule.engine.flow.step_outcomes import OUTPUT_ERROR_CODE
-from molecule.engine.protocol.failures import CERTAINLY_NOT_DONE, Failure
+from molecule.engine.protocol.failures import Failure, is_refusal
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import BODY, NO_DOCUMENT, Foreach, Paths, Scope, Sequence, Try
 from molecule.engine.state.run_state import Run
@@ -55,7 +55,8 @@ class RedriveRequest:
     @property
     def may_be_done(self) -> bool:
         """Whether the failed step may have had an effect on the target system."""
-        return self.error_class not in CERTAINLY_NOT_DONE or self.error_code == OUTPUT_ERROR_CODE
+        is_refused = is_refusal(self.error_class, self.error_code)
+        return not is_refused or self.error_code == OUTPUT_ERROR_CODE
 
 
 @dataclass(frozen=True, slots=True)

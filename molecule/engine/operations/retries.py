@@ -25,7 +25,7 @@ _VERIFY_RETRIES_MAX: Final = 360
 
 def is_certainly_not_done(failure: Failure, *, sent: bool) -> bool:
     """Return True if the effect certainly did not happen."""
-    return not sent or failure.error_class in failures.CERTAINLY_NOT_DONE
+    return not sent or failures.is_refusal(failure.error_class, failure.code)
 
 
 def reclassify_unsent(failure: Failure, *, sent: bool) -> Failure:

@@ -25,6 +25,8 @@ CERTAINLY_NOT_DONE: Final = frozenset(
     }
 )
 """Error classes which mean that the effect was rejected, by the target system or before sending."""
+_REFUSED_LIMITS: Final = frozenset({"too_large"})
+"""Codes of the class `limit` for a refused request. Other limits may concern its response."""
 
 MAY_NOT_RECUR: Final = frozenset(
     {ErrorClass.LIMIT, ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN}
@@ -51,6 +53,7 @@ class Failure:
     details: error_details.Details | None = field(default=None, compare=False)
     refused: Mapping[int, "Failure"] | None = field(default=None, compare=False, repr=False)
     """For a write of several documents, the own failure of each that is known to fail, by index."""
+    is_login_rejected: bool = field(default=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", escape_invalid(self.message))
@@ -76,6 +79,13 @@ class Failure:
             "step": self.step,
         }
         return {**stored, "response": self.response} if self.response else stored
+
+
+def is_refusal(error_class: str, code: str) -> bool:
+    """Return whether an error guarantees that its request had no effect."""
+    if error_class == ErrorClass.LIMIT:
+        return code in _REFUSED_LIMITS
+    return error_class in CERTAINLY_NOT_DONE
 
 
 def as_variable(stored: dict[str, Any]) -> dict[str, Any]:
@@ -122,6 +132,7 @@ def from_error(error: StepError) -> Failure:
         row,
         details,
         refused,
+        error.is_login_rejected,
     )
 
 

@@ -18,6 +18,18 @@ from molecule.sdk.testing.builders import (
     run_operation,
     run_step,
 )
+from molecule.sdk.testing.conformance import Conformance, uncovered_rules
+from molecule.sdk.testing.conformance_cases import (
+    SAMPLE_BYTES,
+    SAMPLE_NUMBERS,
+    SAMPLE_TEXT,
+    Duplicate,
+    Gap,
+    Order,
+    Refusal,
+    RejectedLogin,
+    RoundTrip,
+)
 from molecule.sdk.testing.contract import check_contract, components_in
 from molecule.sdk.testing.triggers import (
     FakeCluster,
@@ -30,11 +42,21 @@ from molecule.sdk.testing.triggers import (
 from molecule.sdk.testing.worker_contract import check_in_worker
 
 __all__ = [
+    "SAMPLE_BYTES",
+    "SAMPLE_NUMBERS",
+    "SAMPLE_TEXT",
+    "Conformance",
     "ContractViolations",
+    "Duplicate",
     "FakeCluster",
     "FakeTriggerContext",
     "Fence",
     "FieldStamper",
+    "Gap",
+    "Order",
+    "Refusal",
+    "RejectedLogin",
+    "RoundTrip",
     "TriggerCrashed",
     "TriggerIdle",
     "check_batch_sizes",
@@ -52,4 +74,5 @@ __all__ = [
     "run_operation",
     "run_step",
     "run_trigger",
+    "uncovered_rules",
 ]

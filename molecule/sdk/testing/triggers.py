@@ -185,6 +185,9 @@ class FakeTriggerContext(TriggerContext):
     warnings: list[str] = field(default_factory=list)
     fired_late_ms: list[int] = field(default_factory=list)
     missed: int = 0
+    gaps: list[str] = field(default_factory=list)
+    duplicates: list[str] = field(default_factory=list)
+    """The sources given to `report_duplicate`, and the idempotency keys that were repeated."""
 
     async def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
@@ -194,7 +197,12 @@ class FakeTriggerContext(TriggerContext):
         self.cluster.rerun_failed(submissions)
         keys = {submission.idempotency_key for submission in submissions}
         failed_before = sorted(keys & self.cluster.executions.keys() & self.cluster.failed)
+        new_keys = keys - self.cluster.executions.keys()
         self.cluster.take(submissions, group)
+        for submission in submissions:
+            if submission.idempotency_key not in new_keys:
+                self.report_duplicate(submission.idempotency_key)
+            new_keys.discard(submission.idempotency_key)
         self._maybe_crash()
         return failed_before
 
@@ -246,6 +254,14 @@ class FakeTriggerContext(TriggerContext):
     def report_warning(self, message: str) -> None:
         """Append the message to `warnings`."""
         self.warnings.append(message)
+
+    def report_gap(self, message: str) -> None:
+        """Append the message to `gaps`."""
+        self.gaps.append(message)
+
+    def report_duplicate(self, source: str) -> None:
+        """Append the source to `duplicates`."""
+        self.duplicates.append(source)
 
     def report_fired(self, late_ms: int) -> None:
         """Append how late a scheduled execution was accepted to `fired_late_ms`."""
