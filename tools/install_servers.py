@@ -168,6 +168,7 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer]] = {
     "tap-rest-api-msdk": Singer(
         "tap-rest-api-msdk", "tap-rest-api-msdk==1.4.2", "0.40.0", ("setuptools==80.9.0",)
     ),
+    "target-csv": Singer("target-csv", "meltanolabs-target-csv==0.5.0", "0.54.9"),
     "target-postgres": Singer("target-postgres", "meltanolabs-target-postgres==0.8.1", "0.54.9"),
     "medplum": Npm(
         "applications",
