@@ -78,6 +78,9 @@ FIELDS: Final[dict[str, int]] = {
     "VolatileRecord.caught_errors": 8,
     "DeadLetter.count": 9,
     "EraseData.batches": 9,
+    "EraseData.rewritten_executions": 9,
+    "EraseData.rewritten_letters": 9,
+    "EraseData.seen_index": 9,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

@@ -3687,7 +3687,12 @@ class EraseData(_message.Message):
     BULK_FILTERS_FIELD_NUMBER: _builtins.int
     CANCEL_FIELD_NUMBER: _builtins.int
     BATCHES_FIELD_NUMBER: _builtins.int
+    REWRITTEN_EXECUTIONS_FIELD_NUMBER: _builtins.int
+    REWRITTEN_LETTERS_FIELD_NUMBER: _builtins.int
+    SEEN_INDEX_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
+    seen_index: _builtins.int
+    """The log index at which the rewritten data was read."""
     @_builtins.property
     def processes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Whose data this is, for legal holds; an empty name: shared data."""
@@ -3712,6 +3717,10 @@ class EraseData(_message.Message):
 
     @_builtins.property
     def batches(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenBatch]: ...
+    @_builtins.property
+    def rewritten_executions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenExecution]: ...
+    @_builtins.property
+    def rewritten_letters(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenLetter]: ...
     def __init__(
         self,
         *,
@@ -3725,14 +3734,189 @@ class EraseData(_message.Message):
         bulk_filters: _abc.Iterable[_builtins.str] | None = ...,
         cancel: _abc.Iterable[_builtins.str] | None = ...,
         batches: _abc.Iterable[Global___RewrittenBatch] | None = ...,
+        rewritten_executions: _abc.Iterable[Global___RewrittenExecution] | None = ...,
+        rewritten_letters: _abc.Iterable[Global___RewrittenLetter] | None = ...,
+        seen_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["batches", b"batches", "bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "rows", b"rows"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["batches", b"batches", "bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "rewritten_executions", b"rewritten_executions", "rewritten_letters", b"rewritten_letters", "rows", b"rows", "seen_index", b"seen_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___EraseData: _TypeAlias = EraseData  # noqa: Y015
+
+@_typing.final
+class RewrittenExecution(_message.Message):
+    """The rows of a finished execution that change when one person's records are removed from it."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Slot(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        NAME_FIELD_NUMBER: _builtins.int
+        PAYLOAD_FIELD_NUMBER: _builtins.int
+        name: _builtins.str
+        @_builtins.property
+        def payload(self) -> Global___Payload:
+            """Unset: the payload is deleted."""
+
+        def __init__(
+            self,
+            *,
+            name: _builtins.str = ...,
+            payload: Global___Payload | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["payload", b"payload"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "payload", b"payload"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class Fact(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        INDEX_FIELD_NUMBER: _builtins.int
+        NUMBER_FIELD_NUMBER: _builtins.int
+        NAME_FIELD_NUMBER: _builtins.int
+        TEXT_FIELD_NUMBER: _builtins.int
+        index: _builtins.int
+        number: _builtins.int
+        name: _builtins.str
+        text: _builtins.str
+        def __init__(
+            self,
+            *,
+            index: _builtins.int = ...,
+            number: _builtins.int = ...,
+            name: _builtins.str = ...,
+            text: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "name", b"name", "number", b"number", "text", b"text"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class History(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        PROCESS_FIELD_NUMBER: _builtins.int
+        STATE_FIELD_NUMBER: _builtins.int
+        ACCEPTED_AT_MS_FIELD_NUMBER: _builtins.int
+        ENDED_AT_MS_FIELD_NUMBER: _builtins.int
+        INDEX_FIELD_NUMBER: _builtins.int
+        TRACK_NAMES_FIELD_NUMBER: _builtins.int
+        TRACK_VALUES_FIELD_NUMBER: _builtins.int
+        VIEW_FIELD_NUMBER: _builtins.int
+        process: _builtins.str
+        state: _builtins.str
+        accepted_at_ms: _builtins.int
+        ended_at_ms: _builtins.int
+        index: _builtins.int
+        view: _builtins.bytes
+        @_builtins.property
+        def track_names(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        @_builtins.property
+        def track_values(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        def __init__(
+            self,
+            *,
+            process: _builtins.str = ...,
+            state: _builtins.str = ...,
+            accepted_at_ms: _builtins.int = ...,
+            ended_at_ms: _builtins.int = ...,
+            index: _builtins.int = ...,
+            track_names: _abc.Iterable[_builtins.str] | None = ...,
+            track_values: _abc.Iterable[_builtins.str] | None = ...,
+            view: _builtins.bytes = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "ended_at_ms", b"ended_at_ms", "index", b"index", "process", b"process", "state", b"state", "track_names", b"track_names", "track_values", b"track_values", "view", b"view"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    SLOTS_FIELD_NUMBER: _builtins.int
+    FACTS_FIELD_NUMBER: _builtins.int
+    HISTORY_FIELD_NUMBER: _builtins.int
+    ADDED_FIELD_NUMBER: _builtins.int
+    RELEASED_FIELD_NUMBER: _builtins.int
+    ERASES_IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    erases_idempotency_key: _builtins.bool
+    @_builtins.property
+    def slots(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenExecution.Slot]: ...
+    @_builtins.property
+    def facts(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenExecution.Fact]:
+        """The new texts of timeline events."""
+
+    @_builtins.property
+    def history(self) -> Global___RewrittenExecution.History: ...
+    @_builtins.property
+    def added(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]: ...
+    @_builtins.property
+    def released(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        slots: _abc.Iterable[Global___RewrittenExecution.Slot] | None = ...,
+        facts: _abc.Iterable[Global___RewrittenExecution.Fact] | None = ...,
+        history: Global___RewrittenExecution.History | None = ...,
+        added: _abc.Iterable[Global___DocumentRef] | None = ...,
+        released: _abc.Iterable[_builtins.str] | None = ...,
+        erases_idempotency_key: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["history", b"history"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["added", b"added", "erases_idempotency_key", b"erases_idempotency_key", "execution", b"execution", "facts", b"facts", "history", b"history", "released", b"released", "slots", b"slots"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RewrittenExecution: _TypeAlias = RewrittenExecution  # noqa: Y015
+
+@_typing.final
+class RewrittenLetter(_message.Message):
+    """A single dead letter, stored again without one person's records."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    INDEX_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    AT_MS_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    CONTENT_FIELD_NUMBER: _builtins.int
+    index: _builtins.int
+    number: _builtins.int
+    at_ms: _builtins.int
+    process: _builtins.str
+    execution: _builtins.str
+    @_builtins.property
+    def content(self) -> Global___DeadLetter: ...
+    def __init__(
+        self,
+        *,
+        index: _builtins.int = ...,
+        number: _builtins.int = ...,
+        at_ms: _builtins.int = ...,
+        process: _builtins.str = ...,
+        execution: _builtins.str = ...,
+        content: Global___DeadLetter | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["content", b"content"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "content", b"content", "execution", b"execution", "index", b"index", "number", b"number", "process", b"process"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RewrittenLetter: _TypeAlias = RewrittenLetter  # noqa: Y015
 
 @_typing.final
 class RewrittenBatch(_message.Message):
