@@ -70,7 +70,8 @@ class Pypi:
     version: str
 
     def is_installed(self, servers: Path) -> bool:
-        return any((servers / self.name).glob(f"lib/*/*/{self.name}-{self.version}.dist-info"))
+        metadata = f"{self.name.replace('-', '_')}-{self.version}.dist-info"
+        return any((servers / self.name).glob(f"lib/*/*/{metadata}"))
 
     def install(self, servers: Path) -> None:
         uv, prefix = [sys.executable, "-m", "uv", "--quiet"], str(servers / self.name)
@@ -159,6 +160,8 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer]] = {
     # pyas2lib cannot load an OpenSSL with two digits in its patch version, such as Debian's.
     "openssl": Conda("openssl=3.6.5", "openssl", "openssl"),
     "pyas2lib": Pypi("pyas2lib", "1.4.4"),
+    "mock-edi": Pypi("mock-edi", "0.9.0"),
+    "pyx12": Pypi("pyx12", "4.0.0"),
     "gnupg-2.5": Conda("gnupg>=2.5", "gpg", "gnupg"),
     "mysql": Conda("mysql-server=9", "mysqld", "mysql"),
     "postgresql-newest": Conda("postgresql>=17", "initdb", "postgresql"),
