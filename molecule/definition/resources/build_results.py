@@ -253,7 +253,10 @@ class ProcessStamper:
             idempotency_key = self.trigger.admit(first, names)
         by, track = self.options.concurrency_by, self.options.track
         key = by.text(first, names) if by else ""
-        texts = _tracked_strings(track.values(first, names)) if track else {}
+        values = track.values(first, names) if track else {}
+        if isinstance(first.value, list):  # The record journal has the key of each item.
+            values = {name: one for name, one in values.items() if not isinstance(one, list)}
+        texts = _tracked_strings(values)
         limits = self.limits
         _check_length("options.concurrency.by", key, "concurrency_key_length_max", limits)
         for name, text in texts.items():

@@ -21,7 +21,7 @@ from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, Kind, key_digests
+from molecule.model.records.journal import Heading, Kind, Mark, key_digests
 
 
 def record_input(run: Run) -> None:
@@ -93,7 +93,7 @@ def _record_keys(
         keys = {name: _texts(ids, _evaluate(one, part, names)) for name, one in wanted.items()}
         if (
             ledger.journal is not None
-            and not head.step
+            and not (head.step or head.marks)
             and ledger.inputs == 1
             and not run.is_redrive
         ):
@@ -103,6 +103,19 @@ def _record_keys(
             if texts and head.step not in ledger.keyed.setdefault(name, []):
                 ledger.keyed[name].append(head.step)
             entries.write(run, head, own, keys=key_digests(name, texts))
+        absent = {name: wanted[name] for name, (_, texts) in keys.items() if not texts}
+        if absent and not head.marks and (members := _array_items(run, head, part)):
+            _record_keys(run, replace(head, marks=Mark.BY_POSITION.value), absent, members)
+
+
+def _array_items(run: Run, head: Heading, part: Rows | list[Document]) -> list[Document]:
+    """Return the items of documents that are arrays, unless a later step may split them."""
+    later = (flow for flow in run.ledger.flow.steps.values() if head.step in flow.upstream)
+    if (isinstance(part, Rows) and part.names) or any(one.via_after != one.via for one in later):
+        return []
+    documents = part.documents() if isinstance(part, Rows) else part
+    arrays = (document for document in documents if type(document.value) is list)
+    return [array.child(*item) for array in arrays for item in enumerate(array.value)]
 
 
 def _evaluate(expression: Expression, part: Rows | list[Document], names: Names) -> list[Any]:

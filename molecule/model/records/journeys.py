@@ -10,6 +10,7 @@ from molecule.model.records.outcomes import ERRORS, Event, Journey, Origin
 
 UNREAD: Final = "unread"
 """The id segment between a file and the records of it that could not be parsed."""
+_DOCUMENTS_MAX: Final = 100
 _Journal = Sequence[tuple[str, Entry]]
 
 
@@ -28,9 +29,11 @@ def journeys(
         if entry.heading.kind != Kind.KEYS:
             for follower in followers:
                 follower.apply(at, is_resumed=execution not in started)
-        earlier = list(followers)
-        for name in entry.with_key(digest):
-            carrier = _Carrier(name, frozenset(entry.heading.via))
+        names = entry.with_key(digest)
+        earlier = [one for one in followers if one.may_continue_in(entry)] if names else []
+        for name in names if earlier else names[:limit]:
+            is_item = bool(entry.heading.marks & Mark.BY_POSITION)
+            carrier = _Carrier(name, frozenset(entry.heading.via), is_item=is_item)
             is_known = any(one.holds(carrier) for one in earlier) or any(
                 one.continues_as(execution, carrier) for one in earlier
             )
@@ -49,6 +52,8 @@ class _Carrier:
     via: frozenset[str]
     combined_at: tuple[int, int] | None = None
     """The positions of the entry in the journal and of the member in that entry."""
+    is_item: bool = False
+    """Whether the record is an item of an array, which is the parent document."""
 
 
 class _Follower:
@@ -57,11 +62,16 @@ class _Follower:
     def __init__(self, journal: _Journal, journey: Journey, carrier: _Carrier) -> None:
         self._journal, self.journey, self._carriers = journal, journey, [carrier]
         self._name = carrier.name
+        self._latest: dict[tuple[Kind, str], Event] = {}
         self._opaque: set[str] = set()
         """The steps after which the record can only be recognised by its key."""
         self._entered: set[str] = set()
         """The same, including those after which it was recognised."""
         self._enter(journey.execution)
+
+    def may_continue_in(self, entry: Entry) -> bool:
+        is_waiting = bool(self._opaque) or not self._carriers
+        return is_waiting or any(entry.related(one.name) for one in self._carriers)
 
     def holds(self, other: _Carrier) -> bool:
         return any(
@@ -76,7 +86,7 @@ class _Follower:
         if self._carriers and self._opaque.isdisjoint(carrier.via):
             return False
         if not self._carriers:
-            self._resolve("")
+            self._start_again()
         self._opaque -= carrier.via
         self._carriers.append(carrier)
         self._name = carrier.name
@@ -99,18 +109,27 @@ class _Follower:
                 if carrier.via:
                     self._carriers.remove(carrier)
                 else:
-                    self._resolve("")
+                    self._start_again()
                     self._enter(execution)
+            elif descends(entry.parent, carrier.name) and carrier.combined_at is None:
+                if self._concerns(carrier, entry, 0):
+                    self._record(at, carrier, indexes)
             elif own := [one for one in indexes if self._concerns(carrier, entry, one)]:
                 self._record(at, carrier, own)
 
     def _concerns(self, carrier: _Carrier, entry: Entry, index: int) -> bool:
         heading, name = entry.heading, entry.ids[index]
         passed = set(heading.via)
+        if carrier.is_item and name == carrier.name.rpartition(".")[0]:
+            return carrier.via <= passed
         if not descends(name, carrier.name) or not carrier.via <= passed:
             inside = f"{heading.step}/"
             is_around = all(step.startswith(inside) for step in carrier.via - passed)
-            return is_around and heading.kind in ERRORS and descends(carrier.name, name)
+            return (
+                is_around
+                and heading.kind in (*ERRORS, Kind.REDRIVEN)
+                and descends(carrier.name, name)
+            )
         # A combined document has the id of its first member.
         if any(one.combined_at and carrier.via < one.via <= passed for one in self._carriers):
             return False
@@ -133,29 +152,34 @@ class _Follower:
                     break
         return rank
 
-    def _record(self, at: int, carrier: _Carrier, indexes: list[int]) -> None:
+    def _record(self, at: int, carrier: _Carrier, indexes: Sequence[int]) -> None:
         (execution, entry), events = self._journal[at], self.journey.events
-        heading, names = entry.heading, [entry.ids[index] for index in indexes]
-        kind = Kind(heading.kind)
-        if kind in (Kind.FILTERED, Kind.COMBINED):
-            failed = {name for one in events if one.step == heading.step for name in one.unresolved}
-            indexes = [index for index in indexes if entry.ids[index] not in failed]
-            if not (names := [name for name in names if name not in failed]):
-                return
+        heading, kind = entry.heading, Kind(entry.heading.kind)
+        failed = [one.unresolved for one in events if one.step == heading.step and one.unresolved]
+        if failed and kind in (Kind.FILTERED, Kind.COMBINED):
+            indexes = [
+                index for index in indexes if not any(entry.ids[index] in one for one in failed)
+            ]
+        if not indexes:
+            return
+        needs_all = failed or kind in ERRORS or kind is Kind.REDRIVEN
+        names = [entry.ids[index] for index in indexes[: None if needs_all else _DOCUMENTS_MAX]]
         if kind is Kind.COMBINED and entry.into is None:
             self._opaque.add(heading.step)
             self._entered.add(heading.step)
-        elif entry.into is not None:
+        elif entry.into is not None and not descends(entry.into.parent, carrier.name):
             via = frozenset((*heading.via, heading.step))
             self._carriers += (_Carrier(entry.into[index], via, (at, index)) for index in indexes)
-        if kind in (Kind.REDRIVEN, Kind.DELIVERED) and any(one.unresolved for one in events):
-            for name in names:
-                self._resolve(name, heading.step if kind is Kind.DELIVERED else None)
+        if kind in (Kind.REDRIVEN, Kind.DELIVERED):
+            for unresolved in (
+                failed if kind is Kind.DELIVERED else [one.unresolved for one in events]
+            ):
+                unresolved.difference_update(names)
         self._enter(execution)
         is_piece = not descends(carrier.name, names[0])
         is_shared = carrier.combined_at is not None or not descends(names[0], carrier.name)
         facts = kind, execution, heading.step, heading.detail, heading.link
-        last = events[-1] if events else None
+        last = self._latest.get((kind, heading.step))
         if last is None or (last.kind, last.execution, last.step, last.detail, last.link) != facts:
             last = Event(
                 kind,
@@ -171,15 +195,17 @@ class _Follower:
                 is_piece,
             )
             events.append(last)
-        last.documents = list(dict.fromkeys((*last.documents, *names)))
+            self._latest[kind, heading.step] = last
+        last.count += len(indexes) - len(set(last.documents).intersection(names))
+        last.documents = list(dict.fromkeys((*last.documents, *names)))[:_DOCUMENTS_MAX]
         if kind in ERRORS:
             last.unresolved.update(names)
 
-    def _resolve(self, name: str, step: str | None = None) -> None:
-        """Mark the errors of a document, or with "" of all documents, as taken up again."""
+    def _start_again(self) -> None:
+        """Mark all errors as taken up again, because the record was read once more."""
+        self._latest.clear()
         for event in self.journey.events:
-            if step in (None, event.step):
-                event.unresolved = event.unresolved - {name} if name else set()
+            event.unresolved.clear()
 
     def _enter(self, execution: str) -> None:
         self.journey.execution = execution

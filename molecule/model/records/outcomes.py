@@ -56,16 +56,13 @@ class Event:
     link: Mapping[str, str] | None
     marks: int
     documents: list[str]
+    """The ids of the first few documents."""
     is_shared: bool
     """Whether the documents hold other records too."""
     is_piece: bool
     unresolved: set[str] = field(default_factory=set)
     """For an error, the documents that no retry or redrive has taken up again."""
-
-    @property
-    def count(self) -> int:
-        """The number of documents."""
-        return len(self.documents)
+    count: int = 0
 
 
 @dataclass(slots=True)

@@ -224,3 +224,11 @@ def test_repeated_keys_are_separate_records_and_can_be_erased(load):
     erased, other = key_digest("row", "0"), key_digest("row", "19")
     parts = [(name, without_key(part.content, erased)) for name, part in run.kept.journal]
     assert (journeys(parts, erased), journeys(parts, other)) == ([], trace(19, run))
+
+
+def test_the_key_of_a_whole_load_counts_its_pieces(load):
+    rows = [{"n": n, "refused": n % 50 == 3} for n in range(150)]
+    run = load(FILTER, WRITE, rows=rows, given=documents({"day": "mon"}), key="day")
+    (journey,) = trace("mon", run)
+    counts = {event.kind: event.count for event in journey.events}
+    assert counts == {"filtered": 1, "delivered": 146, "rejected": 3}
