@@ -401,6 +401,12 @@ class TriggerHealth(_message.Message):
     LAGS_SINCE_MS_FIELD_NUMBER: _builtins.int
     WARNING_FIELD_NUMBER: _builtins.int
     WARNED_AT_MS_FIELD_NUMBER: _builtins.int
+    GAP_FIELD_NUMBER: _builtins.int
+    GAP_AT_MS_FIELD_NUMBER: _builtins.int
+    GAP_MESSAGES_FIELD_NUMBER: _builtins.int
+    DUPLICATES_FIELD_NUMBER: _builtins.int
+    DUPLICATE_FIELD_NUMBER: _builtins.int
+    DUPLICATE_AT_MS_FIELD_NUMBER: _builtins.int
     succeeded_at_ms: _builtins.int
     """Last completed poll or accepted submission."""
     failures: _builtins.int
@@ -415,6 +421,16 @@ class TriggerHealth(_message.Message):
     warning: _builtins.str
     """The last doubt about an event that was accepted."""
     warned_at_ms: _builtins.int
+    gap: _builtins.str
+    """The last input that the source discarded before it was read."""
+    gap_at_ms: _builtins.int
+    gap_messages: _builtins.int
+    """Size of the recent gaps. One of unknown size counts as 1."""
+    duplicates: _builtins.int
+    """Events that this worker skipped as duplicates."""
+    duplicate: _builtins.str
+    """The last of them."""
+    duplicate_at_ms: _builtins.int
     def __init__(
         self,
         *,
@@ -426,10 +442,16 @@ class TriggerHealth(_message.Message):
         lags_since_ms: _builtins.int = ...,
         warning: _builtins.str = ...,
         warned_at_ms: _builtins.int = ...,
+        gap: _builtins.str = ...,
+        gap_at_ms: _builtins.int = ...,
+        gap_messages: _builtins.int = ...,
+        duplicates: _builtins.int = ...,
+        duplicate: _builtins.str = ...,
+        duplicate_at_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "lag", b"lag"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "error", b"error", "failed_at_ms", b"failed_at_ms", "failures", b"failures", "lag", b"lag", "lags_since_ms", b"lags_since_ms", "succeeded_at_ms", b"succeeded_at_ms", "warned_at_ms", b"warned_at_ms", "warning", b"warning"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "duplicate", b"duplicate", "duplicate_at_ms", b"duplicate_at_ms", "duplicates", b"duplicates", "error", b"error", "failed_at_ms", b"failed_at_ms", "failures", b"failures", "gap", b"gap", "gap_at_ms", b"gap_at_ms", "gap_messages", b"gap_messages", "lag", b"lag", "lags_since_ms", b"lags_since_ms", "succeeded_at_ms", b"succeeded_at_ms", "warned_at_ms", b"warned_at_ms", "warning", b"warning"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__lag: _TypeAlias = _typing.Literal["lag"]  # noqa: Y015
     _WhichOneofArgType__lag: _TypeAlias = _typing.Literal["_lag", b"_lag"]  # noqa: Y015
