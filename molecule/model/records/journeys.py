@@ -65,8 +65,8 @@ class _Follower:
         self._latest: dict[tuple[Kind, str], Event] = {}
         self._opaque: set[str] = set()
         """The steps after which the record can only be recognised by its key."""
-        self._entered: set[str] = set()
-        """The same, including those after which it was recognised."""
+        self._ended_at: set[str] = set()
+        """The steps that the record's id did not pass, even if their output descends from it."""
         self._enter(journey.execution)
 
     def may_continue_in(self, entry: Entry) -> bool:
@@ -77,7 +77,7 @@ class _Follower:
         return any(
             descends(other.name, one.name)
             and one.via <= other.via
-            and self._entered.isdisjoint(other.via - one.via)
+            and self._ended_at.isdisjoint(other.via - one.via)
             for one in self._carriers
         )
 
@@ -133,7 +133,7 @@ class _Follower:
         # A combined document has the id of its first member.
         if any(one.combined_at and carrier.via < one.via <= passed for one in self._carriers):
             return False
-        if (passed - carrier.via) & self._entered:
+        if (passed - carrier.via) & self._ended_at:
             return False
         is_member = heading.marks & Mark.BY_POSITION and name != carrier.name
         if is_member and carrier.combined_at is not None:
@@ -164,10 +164,17 @@ class _Follower:
             return
         needs_all = failed or kind in ERRORS or kind is Kind.REDRIVEN
         names = [entry.ids[index] for index in indexes[: None if needs_all else _DOCUMENTS_MAX]]
-        if kind is Kind.COMBINED and entry.into is None:
+        is_piece = not descends(carrier.name, names[0])
+        if kind is Kind.REDRIVEN:
+            self._ended_at.discard(heading.step)
+        elif kind in (Kind.FILTERED, Kind.REJECTED, Kind.DROPPED) and not is_piece:
+            self._ended_at.add(heading.step)
+        elif kind is Kind.COMBINED and entry.into is None:
             self._opaque.add(heading.step)
-            self._entered.add(heading.step)
-        elif entry.into is not None and not descends(entry.into.parent, carrier.name):
+            self._ended_at.add(heading.step)
+        elif entry.into is not None and not (
+            is_piece and descends(entry.into.parent, carrier.name)
+        ):
             via = frozenset((*heading.via, heading.step))
             self._carriers += (_Carrier(entry.into[index], via, (at, index)) for index in indexes)
         if kind in (Kind.REDRIVEN, Kind.DELIVERED):
@@ -176,7 +183,6 @@ class _Follower:
             ):
                 unresolved.difference_update(names)
         self._enter(execution)
-        is_piece = not descends(carrier.name, names[0])
         is_shared = carrier.combined_at is not None or not descends(names[0], carrier.name)
         facts = kind, execution, heading.step, heading.detail, heading.link
         last = self._latest.get((kind, heading.step))
@@ -204,6 +210,7 @@ class _Follower:
     def _start_again(self) -> None:
         """Mark all errors as taken up again, because the record was read once more."""
         self._latest.clear()
+        self._ended_at.clear()
         for event in self.journey.events:
             event.unresolved.clear()
 

@@ -10,7 +10,7 @@ import pytest
 from molecule.config import Limits
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.instructions import Commit, Finish
-from tests.fakes.loads import Load
+from tests.fakes.load_history import LoadHistory
 from tests.fakes.records import outcomes, totals, trace
 
 READ = "{id: read, type: file.read, connection: files, path: in.csv, %s}"
@@ -29,7 +29,7 @@ def load(tmp_path, monkeypatch):
         "store": ("sql", json.dumps({"url": f"sqlite:///{tmp_path}/db"})),
     }
     seen = SimpleNamespace(name="e1", finishes=[], kept=SimpleNamespace(journal=[]))
-    handle = Interpreter.handle
+    handle, history = Interpreter.handle, LoadHistory()
 
     def observed(self, event):
         instructions = handle(self, event)
@@ -40,8 +40,11 @@ def load(tmp_path, monkeypatch):
         return instructions
 
     async def run(steps, *inputs):
+        seen.kept.journal.clear()
         text = f"options: {{track: {{row: id}}}}\nsteps: [{steps}]"
-        outcome = await Load(text, connections, *inputs, limits=Limits(batch_rows=7)).outcome()
+        outcome = await history.load(
+            text, connections, *inputs, limits=Limits(batch_rows=7)
+        ).outcome()
         assert outcome.error == ""
         return seen
 
@@ -98,3 +101,12 @@ async def test_the_items_of_an_array_are_records(load, split):
     write = "{id: keep, type: sql.upsert, connection: store, table: t, match: id}"
     run = await load(split + write, [{"id": 1}, {"id": 2}])
     assert outcomes([1, 2], run) == ["delivered", "delivered"]
+
+
+async def test_diff_filters_the_unchanged_rows(load, tmp_path):
+    changes = "{id: changes, type: diff, by: id}, {id: row, type: map, to: {id: key, n: value.n}}"
+    for last in (3, 4):
+        (tmp_path / "in.csv").write_text(f"id,n\n1,1\n3,{last}\n")
+        run = await load(f"{READ % 'format: csv'}, {changes}, {WRITE}")
+    assert outcomes([1, 3], run) == ["filtered", "delivered"]
+    assert totals(run) == {"read": 2, "delivered": 1, "filtered": 1}
