@@ -2647,6 +2647,7 @@ class RecordCheckpoint(_message.Message):
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    TALLY_FIELD_NUMBER: _builtins.int
     APPROVALS_FIELD_NUMBER: _builtins.int
     COUNTS_SIGNALS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
@@ -2657,6 +2658,8 @@ class RecordCheckpoint(_message.Message):
     """State of compensation. registered: needed if the execution fails; running: in progress."""
     caught_errors: _builtins.int
     """Total of all attempts; 0: unchanged."""
+    tally: _builtins.bytes
+    """Packed record counts of all attempts; empty: unchanged."""
     counts_signals: _builtins.bool
     """The outcome's value is the number of unconsumed external signals."""
     @_builtins.property
@@ -2698,12 +2701,13 @@ class RecordCheckpoint(_message.Message):
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        tally: _builtins.bytes = ...,
         approvals: _abc.Iterable[Global___Awaited] | None = ...,
         counts_signals: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "tally", b"tally", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2897,6 +2901,7 @@ class EndAttempt(_message.Message):
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    TALLY_FIELD_NUMBER: _builtins.int
     ROWS_FIELD_NUMBER: _builtins.int
     RESUME_POINT_FIELD_NUMBER: _builtins.int
     HELD_BACK_FIELD_NUMBER: _builtins.int
@@ -2924,6 +2929,8 @@ class EndAttempt(_message.Message):
     """COMPLETED: the number of output documents."""
     caught_errors: _builtins.int
     """Total of all attempts; 0: unchanged."""
+    tally: _builtins.bytes
+    """Packed record counts of all attempts; empty: unchanged."""
     @_builtins.property
     def result(self) -> Global___Payload: ...
     @_builtins.property
@@ -2980,13 +2987,14 @@ class EndAttempt(_message.Message):
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        tally: _builtins.bytes = ...,
         rows: Global___RowTotals | None = ...,
         resume_point: Global___ResumePoint | None = ...,
         held_back: Global___HeldBack | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "held_back", b"held_back", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5027,6 +5035,7 @@ class VolatileRecord(_message.Message):
     EFFECTS_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    TALLY_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     environment: _builtins.str
     process: _builtins.str
@@ -5050,6 +5059,7 @@ class VolatileRecord(_message.Message):
     effects: _builtins.int
     """Number of effects that the dry run listed."""
     caught_errors: _builtins.int
+    tally: _builtins.bytes
     @_builtins.property
     def steps(self) -> _containers.RepeatedCompositeFieldContainer[Global___StepRecord]: ...
     @_builtins.property
@@ -5080,10 +5090,11 @@ class VolatileRecord(_message.Message):
         effects: _builtins.int = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        tally: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "caught_errors", b"caught_errors", "dry_run", b"dry_run", "duration_us", b"duration_us", "effects", b"effects", "environment", b"environment", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "input_size_bytes", b"input_size_bytes", "node", b"node", "origin", b"origin", "process", b"process", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "submitted_at_ms", b"submitted_at_ms", "tries", b"tries", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "caught_errors", b"caught_errors", "dry_run", b"dry_run", "duration_us", b"duration_us", "effects", b"effects", "environment", b"environment", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "input_size_bytes", b"input_size_bytes", "node", b"node", "origin", b"origin", "process", b"process", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "submitted_at_ms", b"submitted_at_ms", "tally", b"tally", "tries", b"tries", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1189,6 +1189,7 @@ class ProgressRow(_message.Message):
     IS_UNHEARD_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    TALLY_FIELD_NUMBER: _builtins.int
     RESUMED_AT_FIELD_NUMBER: _builtins.int
     sequence: _builtins.int
     steps: _builtins.int
@@ -1222,6 +1223,7 @@ class ProgressRow(_message.Message):
     is_unheard: _builtins.bool
     """An earlier owner may have sent requests that no checkpoint records."""
     caught_errors: _builtins.int
+    tally: _builtins.bytes
     resumed_at: _builtins.str
     """The step at which it continues a failed execution."""
     @_builtins.property
@@ -1298,11 +1300,12 @@ class ProgressRow(_message.Message):
         is_unheard: _builtins.bool = ...,
         sent_to: _abc.Iterable[_commands_pb2.SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        tally: _builtins.bytes = ...,
         resumed_at: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["last_death", b"last_death", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "steps", b"steps", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1225,6 +1225,7 @@ class RunExecution(_message.Message):
     CANCELLED_FIELD_NUMBER: _builtins.int
     CREDENTIALS_VERSION_FIELD_NUMBER: _builtins.int
     ASSUME_FIELD_NUMBER: _builtins.int
+    HAS_NEW_KEYS_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
     MAY_REPEAT_FIELD_NUMBER: _builtins.int
     BATCHES_FIELD_NUMBER: _builtins.int
@@ -1260,6 +1261,8 @@ class RunExecution(_message.Message):
     """How to treat `once` effects that may have happened before a restore: done | verify; empty:
     there are none.
     """
+    has_new_keys: _builtins.bool
+    """A run that a restore lost may have used other effect keys."""
     trace: _builtins.bytes
     """As in SubmitExecution."""
     may_repeat: _builtins.bool
@@ -1305,6 +1308,7 @@ class RunExecution(_message.Message):
         cancelled: _builtins.bool = ...,
         credentials_version: _builtins.int = ...,
         assume: _builtins.str = ...,
+        has_new_keys: _builtins.bool = ...,
         trace: _builtins.bytes = ...,
         may_repeat: _builtins.bool = ...,
         batches: _builtins.bool = ...,
@@ -1312,7 +1316,7 @@ class RunExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "execution", b"execution", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "process", b"process", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "process", b"process", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1863,6 +1867,7 @@ class VolatileSaid(_message.Message):
     NODE_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    TALLY_FIELD_NUMBER: _builtins.int
     state: _builtins.str
     """COMPLETED | FAILED; empty for an early response or a lost execution."""
     result: _builtins.bytes
@@ -1877,6 +1882,7 @@ class VolatileSaid(_message.Message):
     node: _builtins.str
     """The node on which it ran."""
     caught_errors: _builtins.int
+    tally: _builtins.bytes
     @_builtins.property
     def steps(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.StepRecord]: ...
     @_builtins.property
@@ -1898,10 +1904,11 @@ class VolatileSaid(_message.Message):
         node: _builtins.str = ...,
         sent_to: _abc.Iterable[_commands_pb2.SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        tally: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "lost", b"lost", "node", b"node", "refused", b"refused", "result", b"result", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "lost", b"lost", "node", b"node", "refused", b"refused", "result", b"result", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
