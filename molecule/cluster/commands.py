@@ -46,6 +46,7 @@ from molecule.cluster.handlers.executions import (
     effect_commands,
     execution_commands,
     foreach_child_commands,
+    journal_commands,
     parked_execution_commands,
     signal_commands,
     start_execution_commands,
@@ -282,6 +283,10 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     ),
     "record_checkpoint": define(
         wire.RecordCheckpoint, execution_commands.record_checkpoint, Sender.ANY_NODE
+    ),
+    "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE, since=9),
+    "replace_journal_part": define(
+        wire.ReplaceJournalPart, journal_commands.replace_part, Sender.MEMBER, since=9
     ),
     "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
     "confirm_effects": define(

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import audit_sql, timeline_packs
+from molecule.storage.records import tables as record_tables
 from molecule.storage.row_checksums import (
     body_checksum,
     checksum,
@@ -43,7 +44,7 @@ _PUT_DEAD_LETTER: Final = (
 _DROP_DEAD_LETTER: Final = "DELETE FROM dead_letters WHERE log_index = ? AND position = ?"
 DROP_EXECUTION: Final = {
     table: f"DELETE FROM {table} WHERE execution = ?"  # noqa: S608
-    for table in ("timeline", "payloads", "history_track", "history")
+    for table in ("timeline", "payloads", "history_track", "history", *record_tables.TABLES)
 }
 _MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
 _TABLE_OF: Final = {
@@ -53,6 +54,8 @@ _TABLE_OF: Final = {
     _PUT_TRACK: "history_track",
     _PUT_PAYLOAD: "payloads",
     _PUT_DEAD_LETTER: "dead_letters",
+    record_tables.PUT_PART: "journal_parts",
+    record_tables.PUT_HANDOVER: "handovers",
 }
 _DROP_MANY: Final = {
     _DROP_ROW: (0, "DELETE FROM snapshot WHERE table_name = ? AND key IN ({})"),
@@ -106,6 +109,7 @@ def merge_batches(
             [_with_checksum(row) for batch in batches for row in batch.dead_letters],
         ),
         Statement(_DROP_DEAD_LETTER, [key for batch in batches for key in batch.letters_gone]),
+        *_journal_statements(batches),
         *(Statement(sql, erased) for sql in DROP_EXECUTION.values()),
         Statement(
             _PUT_ROW,
@@ -131,6 +135,14 @@ def merge_batches(
             *(_encrypted(statement, cipher) for statement in statements),
         ]
     return [grouped for each in statements if each.values for grouped in _grouped(each)]
+
+
+def _journal_statements(batches: Sequence[Batch]) -> Iterator[Statement]:
+    parts = [(*row, record_tables.checksum(row)) for one in batches for row in one.journal]
+    edits = [(*row, record_tables.checksum(row)) for one in batches for row in one.journal_edits]
+    yield Statement(record_tables.PUT_PART, [*parts])
+    yield Statement(record_tables.EDIT_PART, [*edits])
+    yield Statement(record_tables.PUT_HANDOVER, [row for one in batches for row in one.handovers])
 
 
 def _grouped(statement: Statement) -> Iterator[Statement]:

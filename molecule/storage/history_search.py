@@ -166,11 +166,13 @@ class _Search:
     def _rows_with_rare_key(self) -> str | None:
         """Return the row IDs for one of the query's business keys, or None if all are common."""
         for name, value in self._query.track:
+            in_journal = _as_json(self._query.in_journal.get((name, value), ()))
             count, row_ids = self._execute(
                 "SELECT count(*), coalesce(group_concat(id), '') FROM (SELECT h.rowid AS id "
                 "FROM history_track AS t CROSS JOIN history AS h USING (execution) "
-                "WHERE t.name = ? AND t.value IN (?, ?) LIMIT ?)",
-                (name, *self._cipher.stored_forms(value), _RARE_KEY_ROWS),
+                "WHERE t.name = ? AND t.value IN (?, ?) UNION ALL SELECT rowid FROM history "
+                "WHERE execution IN (SELECT value FROM json_each(?)) LIMIT ?)",
+                (name, *self._cipher.stored_forms(value), in_journal, _RARE_KEY_ROWS),
             ).fetchone()
             if count < _RARE_KEY_ROWS:
                 return str(row_ids)
@@ -237,5 +239,5 @@ class _Search:
         return ",".join(candidates)
 
 
-def _as_json(numbers: Iterable[int]) -> str:
-    return orjson.dumps(list(numbers)).decode()
+def _as_json(values: Iterable[int | str]) -> str:
+    return orjson.dumps(list(values)).decode()

@@ -170,7 +170,9 @@ SELECT CASE WHEN h.state = 'COMPLETED' THEN 'completed_documents'
 FROM payloads AS p LEFT JOIN history AS h ON h.execution = p.execution GROUP BY class
 UNION ALL SELECT 'timelines', coalesce(sum(max(1, CAST(ltrim(event, '*') AS INTEGER))), 0),
           coalesce(sum(length(body)), 0) + 64 * count(*) FROM timeline
-UNION ALL SELECT 'history', count(*), coalesce(sum(length(body)), 0) + 128 * count(*) FROM history
+UNION ALL SELECT 'history', count(*), coalesce(sum(length(body)), 0) + 128 * count(*)
+          + (SELECT coalesce(sum(length(content) + key_bytes / 2 + 128), 0) FROM journal_parts)
+          FROM history
 UNION ALL SELECT 'dead_letters', count(*), coalesce(sum(size_bytes), 0) + 128 * count(*)
           FROM dead_letters
 """

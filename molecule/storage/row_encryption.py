@@ -23,6 +23,8 @@ _ENCRYPTED: Final = {
     "snapshot": ("key", "value", "sum"),
     "timeline": ("body", "sum"),
     "history": ("body", "sum"),
+    "journal_parts": ("content", "sum"),
+    "handovers": (),
     "history_track": ("value",),
     "payloads": ("slot", "inline", "sum"),
     "dead_letters": ("execution", "document", "step", "error", "inline", "sum"),

@@ -11,7 +11,7 @@ from molecule.storage.row_encryption import Rows, decrypt_rows, encrypt_rows
 _SUMMARIES: Final = "history_summaries"
 TABLES: Final = {**schema.TABLES, _SUMMARIES: ("lines",)}
 _BATCH_ROWS: Final = 512
-_BATCH_SUMMARIES: Final = 16
+_BATCH_LARGE_ROWS: Final = {_SUMMARIES: 16, "journal_parts": 48}
 
 
 class TableRewrite:
@@ -29,7 +29,7 @@ class TableRewrite:
         """Return SQL and values that select the key and the columns of the next rows."""
         key, columns = ", ".join(self._key), ", ".join(TABLES[self._table])
         where = self._where(">") if self._after else ""
-        limit = _BATCH_SUMMARIES if self._table == _SUMMARIES else _BATCH_ROWS
+        limit = _BATCH_LARGE_ROWS.get(self._table, _BATCH_ROWS)
         sql = f"SELECT {key}, {columns} FROM {self._table} {where} ORDER BY {key} LIMIT {limit}"  # noqa: S608
         return sql, self._after
 

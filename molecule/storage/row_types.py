@@ -5,8 +5,10 @@ The log determines the key of every row, so writing a row twice is idempotent.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
+
+from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +124,9 @@ class Batch:
     """Timeline events to store in packs, which release 0.2.0 cannot read."""
     erased: Sequence[str] = ()
     """Finished executions whose rows are deleted. They stay readable until the flush."""
+    journal: Sequence[JournalRow] = ()
+    journal_edits: Sequence[JournalEdit] = ()
+    handovers: Sequence[HandoverRow] = ()
 
     @property
     def row_count(self) -> int:
@@ -135,6 +140,9 @@ class Batch:
             + len(self.dead_letters)
             + len(self.letters_gone)
             + len(self.audit_records)
+            + len(self.journal)
+            + len(self.journal_edits)
+            + len(self.handovers)
         )
 
 
@@ -168,6 +176,8 @@ class HistoryQuery:
     environment: str | None = None
     track: tuple[tuple[str, str], ...] = ()
     """Match only executions that have all of these business keys."""
+    in_journal: Mapping[tuple[str, str], frozenset[str]] = field(default_factory=dict)
+    """For each key in `track`, the executions that have it in their record journal."""
     ended_from_ms: int | None = None
     ended_to_ms: int | None = None
     part_of: str | None = None

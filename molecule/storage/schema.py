@@ -15,6 +15,8 @@ from typing import Any, Final
 
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
 from molecule.storage import row_checksums, search_index
+from molecule.storage.records import key_index
+from molecule.storage.records import tables as record_tables
 
 CHECKSUMS_VERSION: Final = 2
 """The schema version that added checksums to timelines, history, dead letters and sweep cursors."""
@@ -56,8 +58,13 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
         "size_bytes",
         "sum",
     ),
+    **record_tables.TABLES,
 }
 """Every table that a snapshot contains, with its columns in the order that rows are written."""
+
+ADDED_TABLES: Final = frozenset(record_tables.TABLES)
+"""The tables that release 0.4.0 lacks. A snapshot does not mention them while they are empty."""
+_ADDED_SCHEMA: Final = (*search_index.SCHEMA, *record_tables.SCHEMA, *key_index.SCHEMA)
 
 TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")
 """The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""
@@ -146,7 +153,7 @@ def create_tables(connection: sqlite3.Connection) -> None:
     for statement in _SETTINGS:
         connection.execute(statement)
     connection.execute("BEGIN IMMEDIATE")
-    for statement in (*_STATEMENTS, *search_index.SCHEMA):
+    for statement in (*_STATEMENTS, *_ADDED_SCHEMA):
         connection.execute(statement)
     connection.executemany(
         "INSERT INTO meta VALUES (?, ?)",
@@ -193,7 +200,7 @@ def check(path: Path) -> None:
         connection.execute("UPDATE meta SET value = ? WHERE name = 'schema'", (VERSION,))
         for table in TABLES_WITH_ADDED_CHECKSUM if version < CHECKSUMS_VERSION else ():
             connection.execute(f"ALTER TABLE {table} ADD COLUMN sum INTEGER")
-        for statement in search_index.SCHEMA:
+        for statement in _ADDED_SCHEMA:
             connection.execute(statement)
         connection.execute("COMMIT")
         rebuild_with_rowid(connection, path, "payloads", [_PAYLOADS])
@@ -258,7 +265,7 @@ def _read_version(connection: sqlite3.Connection, path: Path) -> int:
             schema=version,
             schema_known=VERSION,
         )
-    missing = sorted(set(TABLES) - tables)
+    missing = sorted(set(TABLES) - ADDED_TABLES - tables)
     if missing:
         raise DamagedData(
             f"{path} is missing the tables {missing}; {_RESTORE_ADVICE}", path=str(path)

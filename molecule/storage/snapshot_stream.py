@@ -103,7 +103,10 @@ class SnapshotReader:
         total.update(first)
         yield first
         counts: dict[str, int] = {}
+        existing = {name for (name,) in await self._fetch("SELECT name FROM sqlite_master")}
         for table, columns in schema.TABLES.items():
+            if table in schema.ADDED_TABLES - existing:
+                continue
             # The names come from `schema.TABLES`, never from external input.
             ((row_count,),) = await self._fetch(f"SELECT count(*) FROM {table}")  # noqa: S608
             key = [name for (name,) in await self._fetch(KEY_QUERY, (table,))]
@@ -115,7 +118,7 @@ class SnapshotReader:
                 for chunk in chunks:
                     total.update(chunk)
                     yield chunk
-        trailer = snapshot_pb2.SnapshotTrailer(rows=counts, sha256=total.digest())
+        trailer = snapshot_pb2.SnapshotTrailer(rows=_listed(counts), sha256=total.digest())
         yield snapshot_pb2.SnapshotChunk(trailer=trailer).SerializeToString()
         # Close now, because the consumer may take a long time to verify the chunks.
         await self.close()
@@ -307,7 +310,7 @@ class SnapshotSink:
         header, trailer, connection = self._header, self._trailer, self._connection
         if header is None or trailer is None or connection is None:
             raise self._rejection_error("the stream ended before its final chunk")
-        if dict(trailer.rows) != self._counts:
+        if dict(trailer.rows) != _listed(self._counts):
             raise self._rejection_error("rows are missing")
         if trailer.sha256 != self._total.digest():
             raise self._rejection_error("the checksum does not match")
@@ -342,6 +345,11 @@ class SnapshotSink:
             f"the snapshot for {self._path} was rejected: {reason}; it will be sent again",
             path=str(self._path),
         )
+
+
+def _listed(counts: dict[str, int]) -> dict[str, int]:
+    """Return the row counts for a trailer, which a node of an earlier release must accept."""
+    return {name: rows for name, rows in counts.items() if rows or name not in schema.ADDED_TABLES}
 
 
 def _size_bytes(values: Sequence[Any]) -> int:

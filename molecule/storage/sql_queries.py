@@ -122,9 +122,10 @@ def history_conditions(query: HistoryQuery, cipher: StorageCipher) -> tuple[list
 
     for name, value in query.track:
         add(
-            f"EXISTS ({_OWN_KEYS} AND +name = ? AND +value IN (?, ?))",
+            f"(EXISTS ({_OWN_KEYS} AND +name = ? AND +value IN (?, ?)) OR +h.execution {_IN_JSON})",
             name,
             *cipher.stored_forms(value),
+            _as_json(query.in_journal.get((name, value), frozenset())),
         )
     if query.ended_from_ms is not None:
         add("h.ended_at_ms >= ?", query.ended_from_ms)
@@ -200,7 +201,10 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
         return False
     if query.states and row.state not in query.states:
         return False
-    if any(pair not in row.track for pair in query.track):
+    if any(
+        pair not in row.track and row.execution not in query.in_journal.get(pair, ())
+        for pair in query.track
+    ):
         return False
     if part_ids.parent_of(row.execution) != query.part_of:
         return False

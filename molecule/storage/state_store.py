@@ -37,6 +37,8 @@ from molecule.storage.erasure_queries import ErasureQueries
 from molecule.storage.history_reports import HistoryReports
 from molecule.storage.history_search import Order
 from molecule.storage.read_pool import ReadPool
+from molecule.storage.records import key_index
+from molecule.storage.records.queries import RecordQueries
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
 from molecule.storage.row_encryption import snapshot_rows
@@ -98,6 +100,8 @@ class StateStore:
             cipher=cipher,
         )
         self.erasure = ErasureQueries(pool.scan, cipher)
+        self.records = RecordQueries(path, pool, self._buffer, cipher)
+        self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
         self._unsummarized_rows = 0
         self._unused_space = UnusedSpace(path)
         self._is_clearing = False
@@ -199,6 +203,11 @@ class StateStore:
                 if self._unsummarized_rows >= search_index.BLOCK_ROWS:
                     self._unsummarized_rows = 0
                     await self._summarize_history(blocks_max=_BLOCKS_PER_FLUSH_MAX)
+                self._unindexed_bytes += sum(
+                    row.key_bytes + key_index.PART_WEIGHT for one in batches for row in one.journal
+                )
+                if self._unindexed_bytes >= key_index.BLOCK_KEY_BYTES:
+                    await self._index_keys()
             except StorageFull:
                 raise
             except MoleculeError as error:
@@ -236,6 +245,14 @@ class StateStore:
                     for sql in search_index.summarize_block(self._cipher)
                 )
 
+    async def _index_keys(self) -> None:
+        """Extend the index of record keys, which is optional like the search index."""
+        self._unindexed_bytes = 0
+        with suppress(StorageFull, DamagedData), schema.storage_errors(self._path):
+            await self._writer.rollback()
+            if await key_index.extend(self._writer, is_encrypted=self._cipher.is_active):
+                self._unindexed_bytes = key_index.BLOCK_KEY_BYTES  # The next flush continues.
+
     async def sweep(
         self,
         cutoffs: Mapping[RetentionClass, int],
@@ -271,6 +288,7 @@ class StateStore:
                         await self._write(retention_sql.delete_statements(unit, stored))
                     return {unit.retention_class.value: sum(all(row[2:3]) for row in stored)}
             await self._summarize_history(blocks_max=_BLOCKS_PER_FLUSH_MAX)
+            await self._index_keys()
         return {}
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:
@@ -350,6 +368,7 @@ class StateStore:
             while count := await self._rewrite_batch(rewrite):
                 done += count
                 yield Progress(done, total)
+        self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
 
     async def _rewrite_batch(self, rewrite: row_reencryption.TableRewrite) -> int:
         async with self._flushing:

@@ -13,6 +13,8 @@ from molecule.model.errors import DamagedData
 
 _ROWS_FIRST: Final = 200
 _ROWS_MAX: Final = 8_000
+_JOURNAL_ROWS_MAX: Final = 48
+"""Journal parts of half a megabyte can follow tiny ones, so past sizes predict nothing."""
 _BATCH_BYTES: Final = 1536 * 1024
 _DECODERS: Final[dict[str, Callable[[bytes], Any]]] = {
     "i": int,
@@ -38,6 +40,11 @@ class TableScan:
     key: Sequence[str]
     _last_key: Sequence[Any] = ()
     _batch_rows: int = _ROWS_FIRST
+    _rows_max: int = _ROWS_MAX
+
+    def __post_init__(self) -> None:
+        self._rows_max = _JOURNAL_ROWS_MAX if self.table == "journal_parts" else _ROWS_MAX
+        self._batch_rows = min(self._batch_rows, self._rows_max)
 
     def query(self) -> tuple[str, Sequence[Any]]:
         """Return the statement that selects the next batch, and its parameters."""
@@ -65,7 +72,7 @@ class TableScan:
         by_name = dict(zip(self._selected(), values, strict=True))
         self._last_key = [by_name[name][-1] for name in self.key or ("rowid",)]
         fitting = len(texts[0]) * 2 * _BATCH_BYTES // sum(map(len, texts))
-        self._batch_rows = max(1, min(fitting, 2 * self._batch_rows, _ROWS_MAX))
+        self._batch_rows = max(1, min(fitting, 2 * self._batch_rows, self._rows_max))
         return list(zip(*values[: len(self.columns)], strict=True))
 
     def _selected(self) -> Sequence[str]:

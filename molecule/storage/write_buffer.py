@@ -72,6 +72,11 @@ class WriteBuffer:
         self.deleted_dead_letters.update(batch.letters_gone)
         self.audit_records.update(batch.audit_records)
 
+    @property
+    def batches(self) -> Sequence[Batch]:
+        """All buffered batches, oldest first."""
+        return self._batches
+
     def ready(self) -> tuple[Batch, ...]:
         """Return the batches that can be flushed, oldest first.
 

@@ -67,6 +67,8 @@ FIELDS: Final[dict[str, int]] = {
     "CompareSet.refers_to": 8,
     "ClaimKey.checked_serial": 9,
     "EndAttempt.held_back": 9,
+    "EndAttempt.journal": 9,
+    "RecordCheckpoint.journal": 9,
     "PurgeEnded.versions": 8,
     "RecordCheckpoint.caught_errors": 8,
     "RecordCheckpoint.approvals": 8,

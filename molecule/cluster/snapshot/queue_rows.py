@@ -39,6 +39,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         tries_max=item.tries_max,
         depth=item.depth,
         digests=item.digests,
+        link=item.link,
     ).SerializeToString(deterministic=True)
 
 
@@ -57,6 +58,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         tries_max=row.tries_max,
         depth=row.depth,
         digests=tuple(row.digests),
+        link=row.link,
     )
     queue = state.item_queues.setdefault(QueueName(row.environment, row.queue), ItemQueue())
     queue.items[item.serial] = item

@@ -17,6 +17,7 @@ from molecule.cluster.state.records import retention_policy
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import Digest, ExecutionId, NodeId, ProcessName, Token
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1.commands_pb2 import Payload
 
@@ -153,6 +154,9 @@ class Changes:
     """The (index, number) keys of purged dead letters, whose rows must be deleted."""
     erased_executions: list[ExecutionId] = field(default_factory=list)
     """Finished executions whose history, timeline and payloads must be deleted."""
+    journal: list[JournalRow] = field(default_factory=list)
+    journal_edits: list[JournalEdit] = field(default_factory=list)
+    handovers: list[HandoverRow] = field(default_factory=list)
     audit_records: list[tuple[int, bytes]] = field(default_factory=list)
     """New records of the audit log, with their sequence numbers."""
     audit_expired: int = 0

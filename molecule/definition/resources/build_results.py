@@ -119,6 +119,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     steps = list(definition.all_steps())
     rereads = definition.rereads
     reads = rereads.reads if rereads.once or rereads.keyed else {}
+    track = definition.options.track
     traits = {
         version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
         version_traits.UNDOES: any(step.undo for step in steps),
@@ -126,6 +127,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
         version_traits.LOADS: any(reads.values()),
         **{version_traits.MAY_LOAD + path: not is_list for path, is_list in reads.items()},
+        **{version_traits.TRACKS + name: True for name in (track.items if track else ())},
     }
     return tuple(name for name, applies in traits.items() if applies)
 

@@ -179,7 +179,7 @@ class Entry:
     def __init__(
         self, heading: Heading, parent: str, span: list[int], lists: Any, keys: bytes
     ) -> None:
-        self.heading, self.parent, self._span = heading, parent, span
+        self.heading, self.parent, self.span = heading, parent, span
         self._stored, self._keys = lists, keys
 
     @cached_property
@@ -213,7 +213,7 @@ class Entry:
             if not descends(name, self.parent):
                 return ()
             number = number_below(self.parent, name)
-            if self._span and (number is None or not self._span[0] <= number <= self._span[1]):
+            if self.span and (number is None or not self.span[0] <= number <= self.span[1]):
                 return ()
         return self.ids.related(name)
 

@@ -26,6 +26,9 @@ def entry_batch(changes: cluster.Changes, *, rules_version: int) -> storage.Batc
         letters_gone=tuple(changes.purged_dead_letters),
         erased=changes.erased_executions,
         audit_records=tuple(changes.audit_records),
+        journal=changes.journal,
+        journal_edits=changes.journal_edits,
+        handovers=changes.handovers,
         audit_expired=changes.audit_expired,
     )
 

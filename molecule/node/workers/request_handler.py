@@ -48,6 +48,7 @@ WORKER_COMMANDS = frozenset(
     {
         "record_checkpoint",
         "record_intents",
+        "stage_journal",
         "confirm_effects",
         "end_attempt",
         "settle_group",

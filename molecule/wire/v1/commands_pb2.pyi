@@ -103,6 +103,8 @@ class Command(_message.Message):
     EDIT_TABLE_FIELD_NUMBER: _builtins.int
     PURGE_ENDED_FIELD_NUMBER: _builtins.int
     ERASE_DATA_FIELD_NUMBER: _builtins.int
+    STAGE_JOURNAL_FIELD_NUMBER: _builtins.int
+    REPLACE_JOURNAL_PART_FIELD_NUMBER: _builtins.int
     RECORD_CALLS_FIELD_NUMBER: _builtins.int
     TAKE_PERMITS_FIELD_NUMBER: _builtins.int
     TAKE_PLACE_FIELD_NUMBER: _builtins.int
@@ -259,6 +261,10 @@ class Command(_message.Message):
 
     @_builtins.property
     def erase_data(self) -> Global___EraseData: ...
+    @_builtins.property
+    def stage_journal(self) -> Global___StageJournal: ...
+    @_builtins.property
+    def replace_journal_part(self) -> Global___ReplaceJournalPart: ...
     @_builtins.property
     def record_calls(self) -> Global___RecordCalls:
         """Connections"""
@@ -452,6 +458,8 @@ class Command(_message.Message):
         edit_table: Global___EditTable | None = ...,
         purge_ended: Global___PurgeEnded | None = ...,
         erase_data: Global___EraseData | None = ...,
+        stage_journal: Global___StageJournal | None = ...,
+        replace_journal_part: Global___ReplaceJournalPart | None = ...,
         record_calls: Global___RecordCalls | None = ...,
         take_permits: Global___TakePermits | None = ...,
         take_place: Global___TakePlace | None = ...,
@@ -509,11 +517,11 @@ class Command(_message.Message):
         record_notices: Global___RecordNotices | None = ...,
         send_notice: Global___SendNotice | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "replace_journal_part", b"replace_journal_part", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "replace_journal_part", b"replace_journal_part", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "claim_key_set", "record_read", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "stage_journal", "replace_journal_part", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "claim_key_set", "record_read", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -2650,6 +2658,7 @@ class RecordCheckpoint(_message.Message):
     TALLY_FIELD_NUMBER: _builtins.int
     APPROVALS_FIELD_NUMBER: _builtins.int
     COUNTS_SIGNALS_FIELD_NUMBER: _builtins.int
+    JOURNAL_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -2686,6 +2695,8 @@ class RecordCheckpoint(_message.Message):
     def approvals(self) -> _containers.RepeatedCompositeFieldContainer[Global___Awaited]:
         """Approvals that may be decided until the next checkpoint or the end of the attempt."""
 
+    @_builtins.property
+    def journal(self) -> _containers.RepeatedCompositeFieldContainer[Global___JournalPart]: ...
     def __init__(
         self,
         *,
@@ -2704,14 +2715,114 @@ class RecordCheckpoint(_message.Message):
         tally: _builtins.bytes = ...,
         approvals: _abc.Iterable[Global___Awaited] | None = ...,
         counts_signals: _builtins.bool = ...,
+        journal: _abc.Iterable[Global___JournalPart] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "tally", b"tally", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "journal", b"journal", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "tally", b"tally", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___RecordCheckpoint: _TypeAlias = RecordCheckpoint  # noqa: Y015
+
+@_typing.final
+class JournalPart(_message.Message):
+    """A part of a record journal. See `molecule.model.records.journal`."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NUMBER_FIELD_NUMBER: _builtins.int
+    CONTENT_FIELD_NUMBER: _builtins.int
+    KEY_BYTES_FIELD_NUMBER: _builtins.int
+    FIRST_ID_FIELD_NUMBER: _builtins.int
+    LAST_ID_FIELD_NUMBER: _builtins.int
+    number: _builtins.int
+    """Position among the parts of one checkpoint, or of the end of an attempt."""
+    content: _builtins.bytes
+    """Empty: the part only commits the staged parts before it."""
+    key_bytes: _builtins.int
+    """Size of the key digests with which the content ends."""
+    first_id: _builtins.str
+    """Range of its document ids. See `molecule.model.records.id_ranges`."""
+    last_id: _builtins.str
+    def __init__(
+        self,
+        *,
+        number: _builtins.int = ...,
+        content: _builtins.bytes = ...,
+        key_bytes: _builtins.int = ...,
+        first_id: _builtins.str = ...,
+        last_id: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content", "first_id", b"first_id", "key_bytes", b"key_bytes", "last_id", b"last_id", "number", b"number"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___JournalPart: _TypeAlias = JournalPart  # noqa: Y015
+
+@_typing.final
+class StageJournal(_message.Message):
+    """Stores parts that do not fit in the log entry of their checkpoint. They count once it commits."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    TOKEN_FIELD_NUMBER: _builtins.int
+    SEQUENCE_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    token: _builtins.int
+    sequence: _builtins.int
+    """The checkpoint's number; 0: the end of the attempt."""
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[Global___JournalPart]: ...
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        token: _builtins.int = ...,
+        sequence: _builtins.int = ...,
+        parts: _abc.Iterable[Global___JournalPart] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "parts", b"parts", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StageJournal: _TypeAlias = StageJournal  # noqa: Y015
+
+@_typing.final
+class ReplaceJournalPart(_message.Message):
+    """Replaces the content of a stored part, for an erasure. The size of its keys must not change."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    COMMIT_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    CONTENT_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    commit: _builtins.str
+    number: _builtins.int
+    content: _builtins.bytes
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        commit: _builtins.str = ...,
+        number: _builtins.int = ...,
+        content: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["commit", b"commit", "content", b"content", "execution", b"execution", "number", b"number"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ReplaceJournalPart: _TypeAlias = ReplaceJournalPart  # noqa: Y015
 
 @_typing.final
 class SentTo(_message.Message):
@@ -2905,6 +3016,7 @@ class EndAttempt(_message.Message):
     ROWS_FIELD_NUMBER: _builtins.int
     RESUME_POINT_FIELD_NUMBER: _builtins.int
     HELD_BACK_FIELD_NUMBER: _builtins.int
+    JOURNAL_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     state: _builtins.str
@@ -2963,6 +3075,8 @@ class EndAttempt(_message.Message):
     def held_back(self) -> Global___HeldBack:
         """COMPLETED: the progress that is not saved."""
 
+    @_builtins.property
+    def journal(self) -> _containers.RepeatedCompositeFieldContainer[Global___JournalPart]: ...
     def __init__(
         self,
         *,
@@ -2991,10 +3105,11 @@ class EndAttempt(_message.Message):
         rows: Global___RowTotals | None = ...,
         resume_point: Global___ResumePoint | None = ...,
         held_back: Global___HeldBack | None = ...,
+        journal: _abc.Iterable[Global___JournalPart] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "held_back", b"held_back", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "journal", b"journal", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

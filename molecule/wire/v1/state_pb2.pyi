@@ -2245,6 +2245,7 @@ class ItemRow(_message.Message):
     TRIES_MAX_FIELD_NUMBER: _builtins.int
     DEPTH_FIELD_NUMBER: _builtins.int
     DIGESTS_FIELD_NUMBER: _builtins.int
+    LINK_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     queue: _builtins.str
     serial: _builtins.int
@@ -2263,6 +2264,8 @@ class ItemRow(_message.Message):
     tries_max: _builtins.int
     depth: _builtins.int
     """Chain depth of the execution that a trigger starts for it."""
+    link: _builtins.str
+    """Identifies the effect that added it, if its process tracks keys."""
     @_builtins.property
     def digests(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The parts of a collected `large` document."""
@@ -2283,10 +2286,11 @@ class ItemRow(_message.Message):
         tries_max: _builtins.int = ...,
         depth: _builtins.int = ...,
         digests: _abc.Iterable[_builtins.str] | None = ...,
+        link: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "digests", b"digests", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "digests", b"digests", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "link", b"link", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -26,7 +26,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.runner import Services
 from molecule.worker.monitoring.metrics import AttemptMetrics
-from molecule.worker.node_client import assignment_client
+from molecule.worker.node_client import assignment_client, journal_encoding
 from molecule.worker.runtime import component_calls
 
 _log = structlog.get_logger()
@@ -91,6 +91,8 @@ def _report(
     limits = services.limits
     result = payload.encode_documents(finish.documents) if finish.documents else b""
     if len(result) > limits.payload_inline_bytes_max:
+        return
+    if finish.journal and not journal_encoding.fits_inline(finish.journal, limits):
         return
     notes = services.packages.credentials.redactor.notes(finish.steps)
     reply.completed.started_at_ms = order.submitted_at_ms

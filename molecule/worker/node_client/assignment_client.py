@@ -34,11 +34,17 @@ from molecule.model.encoding import dead_letter_batches, long_results, payload
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import SignalId
+from molecule.model.records.journal import JournalPart
 from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.node_client import dead_letter_encoding, kernel_lease, step_samples
+from molecule.worker.node_client import (
+    dead_letter_encoding,
+    journal_encoding,
+    kernel_lease,
+    step_samples,
+)
 from molecule.worker.node_client.destination_totals import SentTotals
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.security.redaction import Redactor
@@ -105,7 +111,12 @@ class AssignmentClient:
         """Commit a checkpoint. Raises `Fenced` or `CommandRejected`."""
         await self._store(item.checkpoint.blobs)
         checkpoint = await self._checkpoint(
-            item.checkpoint, item.steps, item.dead_letters, item.answer, item.outputs
+            item.checkpoint,
+            item.steps,
+            item.dead_letters,
+            item.answer,
+            item.outputs,
+            journal=item.journal,
         )
         if item.signal_check is not None:
             body = checkpoint.record_checkpoint
@@ -176,6 +187,8 @@ class AssignmentClient:
             samples=await self._samples(item.outputs),
             resume_point=resume_point,
         )
+        if item.journal:
+            await self._stage(item.journal)
         add_progress(end, item, await self._redactor.notes_async(item.steps), self._limits)
         if item.failure is not None and item.failure.details:
             details = error_details.encode(item.failure.details, self.sanitize)
@@ -222,6 +235,7 @@ class AssignmentClient:
                     last_commit.dead_letters,
                     last_commit.answer,
                     last_commit.outputs,
+                    journal=last_commit.journal,
                 ),
             ]
         end = c.EndAttempt(
@@ -370,6 +384,8 @@ class AssignmentClient:
         dead_letters: Sequence[FailedDocument],
         answer: Answer | None = None,
         outputs: Sequence[StepOutput] = (),
+        *,
+        journal: Sequence[JournalPart] = (),
     ) -> c.Command:
         # Fill the command in place, because a constructor serializes and parses its arguments.
         command = c.Command(version=1)
@@ -391,7 +407,23 @@ class AssignmentClient:
             body.answer.CopyFrom(response)
         if outputs:
             body.samples.extend(await self._samples(outputs))
+        if journal:
+            await self._stage(journal, checkpoint.sequence)
+            body.journal.extend(journal_encoding.inline(journal, self._limits))
         return command
+
+    async def _stage(self, journal: Sequence[JournalPart], sequence: int = 0) -> None:
+        """Send journal parts ahead of their command, if they do not fit in it."""
+        if journal_encoding.fits_inline(journal, self._limits):
+            return
+        groups = journal_encoding.staged(journal, self._limits)
+        while parts := await asyncio.to_thread(lambda: next(groups, None)):
+            body = c.StageJournal(
+                execution=self._execution, token=self._token, sequence=sequence, parts=parts
+            )
+            outcome = await self.ask(c.Command(version=1, stage_journal=body))
+            if not outcome.applied:
+                _raise_for(outcome.code, outcome.message)
 
     async def _samples(self, outputs: Sequence[StepOutput]) -> list[c.StepSample]:
         # Redacting a large document takes long enough to endanger the lease.
@@ -523,6 +555,8 @@ def add_progress(
     """Add what every kind of run reports: its timeline, caught errors and HTTP response."""
     end.steps.extend(step_records(redacted_steps, limits))
     end.caught_errors = item.caught_errors
+    if item.journal:
+        end.journal.extend(journal_encoding.inline(item.journal, limits))
     if item.held is not None:
         end.held_back.steps.extend(item.held.reasons)
         end.held_back.effects.extend(map(bytes.fromhex, sorted(item.held.effects)))

@@ -13,7 +13,13 @@ from typing import Final
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import NodeCalls
 
-_ATTEMPT_COMMANDS: Final = ("record_checkpoint", "confirm_effects", "record_intents", "end_attempt")
+_ATTEMPT_COMMANDS: Final = (
+    "stage_journal",
+    "record_checkpoint",
+    "confirm_effects",
+    "record_intents",
+    "end_attempt",
+)
 """The commands that the attempt's runner sends, which block once the channel is muted. All other
 commands come from a step and must get a reply, because the worker waits for running steps to end.
 """

@@ -12,6 +12,7 @@ from molecule.cluster.rules.data import item_queues
 from molecule.cluster.rules.executions import (
     data_loss_window,
     fencing,
+    record_journals,
     state_effect_results,
     step_records,
 )
@@ -69,11 +70,13 @@ def collect_document(
 
     collection = _new_collection(state, name, execution, command)
     put_at_ms = data_loss_window.put_at_ms(state, execution)
+    link = record_journals.link(state, execution, command.effect_key)
     if is_complete:
         last = (command.document, put_at_ms)
         outcome = _submit_list(state, name, collection, changes, last, refers_to=command.refers_to)
         if isinstance(outcome, Rejected):
             return outcome
+        record_journals.hand_over(link, str(outcome.facts["execution"]), changes)
         answer = CachedResult(COLLECTED, str(outcome.facts["execution"]))
     else:
         _put(state, name, collection, changes)
@@ -83,6 +86,7 @@ def collect_document(
             changes,
             value=command.document,
             key=effect,
+            link=link,
             put_at_ms=put_at_ms,
             refers_to=command.refers_to,
         )
@@ -189,6 +193,7 @@ def _submit_list(
     outcome = submission_commands.submit_execution(state, submission, changes, ignore_overlap=True)
     if isinstance(outcome, Applied):
         for item in queued:
+            record_journals.hand_over(item.link, submission.execution, changes)
             item_queues.remove(state, name, item, changes)
         if name in state.collections:
             changes.dirty.mark("collections", join_row_key(name))

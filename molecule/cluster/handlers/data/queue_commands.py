@@ -10,7 +10,12 @@ from collections.abc import Iterable
 from typing import Final
 
 from molecule.cluster.rules.data import item_queues
-from molecule.cluster.rules.executions import data_loss_window, fencing, state_effect_results
+from molecule.cluster.rules.executions import (
+    data_loss_window,
+    fencing,
+    record_journals,
+    state_effect_results,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -62,6 +67,7 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
         value=command.value,
         key=command.key,
         delay_ms=delay_ms,
+        link=record_journals.link(state, execution, command.effect_key),
         put_at_ms=data_loss_window.put_at_ms(state, execution),
     )
     answer = CachedResult(PUT, str(item.serial))

@@ -13,7 +13,12 @@ import orjson
 from molecule.cluster.handlers.administration.access_commands import store_record
 from molecule.cluster.rules.data import item_queues, site_event_streams
 from molecule.cluster.rules.data.site_event_streams import Event, Outbox, ReceiverPosition
-from molecule.cluster.rules.executions import data_loss_window, fencing, state_effect_results
+from molecule.cluster.rules.executions import (
+    data_loss_window,
+    fencing,
+    record_journals,
+    state_effect_results,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -59,7 +64,8 @@ def send_event(state: ClusterState, command: wire.SendSiteEvent, changes: Change
         position = replace(position, stream=stream, generation=state.generation.number)
     number = max(position.last_number + 1, state.time_ms * NUMBERS_PER_MS)
     value = site_event_streams.encode_outgoing(Event(position.stream, number, command.value))
-    item_queues.add(state, outbox.queue, changes, value=value, key=command.key)
+    link = record_journals.link(state, execution, command.effect_key)
+    item_queues.add(state, outbox.queue, changes, value=value, key=command.key, link=link)
     position = replace(position, last_number=number)
     _store(state, site_event_streams.SENT_KIND, outbox.name, position, changes)
     return state_effect_results.cache_result(

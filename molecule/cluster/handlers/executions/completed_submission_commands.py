@@ -11,7 +11,12 @@ from typing import Final
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules.data import document_refs
-from molecule.cluster.rules.executions import data_loss_window, http_responses, step_records
+from molecule.cluster.rules.executions import (
+    data_loss_window,
+    http_responses,
+    record_journals,
+    step_records,
+)
 from molecule.cluster.rules.scheduling import placement, quotas, speculation
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -48,6 +53,7 @@ def submit_completed(
     http_responses.store(state, execution, end, changes)
     step_records.record_steps(state, execution, end.steps, changes)
     step_records.record_caught_errors(execution, end.caught_errors)
+    record_journals.store(state, execution, end.journal, changes)
     result = NO_PAYLOAD
     if end.HasField("result"):
         result = document_refs.store_payload(

@@ -27,6 +27,7 @@ from molecule.cluster.rules.executions import (
     fencing,
     held_resources,
     http_responses,
+    record_journals,
     resume_points,
     state_effect_results,
     step_records,
@@ -150,6 +151,7 @@ def record_checkpoint(
     step_records.record_steps(state, execution, command.steps, changes)
     step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
+    record_journals.store(state, execution, command.journal, changes, sequence=command.sequence)
     changes.add_event(state, execution, "checkpoint", {"sequence": progress.sequence})
     if command.approvals or progress.awaited:
         signal_commands.open_approvals(state, execution, command.approvals, changes)
@@ -214,6 +216,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     step_records.record_steps(state, execution, command.steps, changes)
     step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
+    record_journals.store(state, execution, command.journal, changes)
     if command.HasField("rows"):
         step_records.record_row_totals(state, execution, command.rows, changes)
     result = NO_PAYLOAD

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.rules.data import document_refs
+from molecule.cluster.rules.executions import record_journals
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
@@ -84,6 +85,7 @@ def add(
     depth: int = 0,
     put_at_ms: int = 0,
     refers_to: Sequence[wire.DocumentRef] = (),
+    link: str = "",
 ) -> Item:
     """Append a value to a queue and return the item. A `put_at_ms` of 0 means now."""
     state.serial_last += 1
@@ -92,7 +94,9 @@ def add(
     for part in refers_to:
         document_refs.add_reference(state, changes, digest=part.digest, size_bytes=part.size_bytes)
     digests = tuple(part.digest for part in refers_to)
-    item = Item(state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth, digests=digests)
+    item = Item(
+        state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth, digests=digests, link=link
+    )
     _mark_dirty(changes, name, item.serial)
     put(state, name, item)
     return item
@@ -155,6 +159,7 @@ def consume(
 ) -> None:
     """Remove the item for which a trigger started the execution, and block its ordering key."""
     execution.depth = item.depth
+    record_journals.hand_over(item.link, execution.id, changes)
     # The cluster's own queues have only one consumer.
     if item.key and state.rules_version >= _KEY_RULES and queue_names.NAME.match(name.queue):
         execution.item_key = ItemKey(name.queue, item.key)
@@ -190,6 +195,7 @@ def take(
     _mark_dirty(changes, name, item.serial)
     queue = state.item_queues[name]
     queue.withdraw(item)
+    record_journals.hand_over(item.link, execution.id, changes)
     queue.items[item.serial] = replace(
         item, holder=execution.id, effect=effect, tries_max=tries_max
     )
@@ -246,6 +252,7 @@ def move_to_failed(state: ClusterState, name: QueueName, item: Item, changes: Ch
         value=item.value,
         key=item.key,
         depth=item.depth,
+        link=item.link,
         put_at_ms=put_at_ms,
     )
 

@@ -55,6 +55,8 @@ class Item:
     """The `Execution.depth` of an execution that a trigger creates from this item."""
     digests: tuple[str, ...] = ()
     """The stored documents that the value refers to: the parts of a collected `large` file."""
+    link: str = ""
+    """Identifies the effect that added the item, if its process tracks business keys."""
 
     @property
     def size_bytes(self) -> int:

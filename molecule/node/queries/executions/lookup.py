@@ -25,6 +25,7 @@ from molecule.node.queries import why_and_failover_reports
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.retries import RetryIndex
 from molecule.node.queries.executions.sorted_search import sorted_page
+from molecule.node.queries.records import journal_matches
 from molecule.node.submission import listener_requests
 from molecule.storage.row_types import TextSearch
 from molecule.storage.state_store import StateStore
@@ -49,6 +50,7 @@ class ExecutionQueries:
         criteria = {**query, "cursor": ""} if sort else query
         search = execution_search.parse_search(criteria, page_size_max=self._page_size_max)
         search = await self.retries.resolve(replace(search, within=visibility.deployments(state)))
+        search = await journal_matches.resolve(self._store, search)
         if text := query.get("q", "").strip():
             search = replace(search, text=TextSearch(text, _readable_processes(state)))
         if sort and not search.key:

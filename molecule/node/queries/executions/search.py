@@ -6,7 +6,7 @@ even if executions are accepted in between.
 
 import bisect
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.cluster.lifecycle import execution_json
@@ -55,6 +55,8 @@ class Search:
     retried: frozenset[str] = frozenset()
     only: frozenset[str] | None = None
     """The ids for `superseded` and for `retry_of`, which `RetryIndex.resolve` fills in."""
+    in_journal: Mapping[tuple[str, str], frozenset[str]] = field(default_factory=dict)
+    """For each key in `track`, the executions that have it in their record journal."""
 
     @property
     def includes_active(self) -> bool:
@@ -82,6 +84,7 @@ class Search:
             states=tuple(sorted(terminal)) if terminal != TERMINAL else (),
             environment=self.environment or None,
             track=self.track,
+            in_journal=self.in_journal,
             ended_from_ms=self.since_ms or None,
             ended_to_ms=self.until_ms or None,
             part_of=self.part_of or None,
@@ -232,7 +235,10 @@ def matches(execution: Execution, search: Search) -> bool:
         )
         and (not search.states or execution.state in search.states)
         and (search.only is None or execution.id in search.only)
-        and all(pair in execution.track for pair in search.track)
+        and all(
+            pair in execution.track or execution.id in search.in_journal.get(pair, ())
+            for pair in search.track
+        )
         and (not search.since_ms or execution.accepted_at_ms >= search.since_ms)
         and (not search.until_ms or execution.accepted_at_ms < search.until_ms)
         and (

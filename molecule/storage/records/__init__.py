@@ -1,0 +1,1 @@
+"""Store record journals, and find the parts that hold a business key."""
