@@ -90,6 +90,7 @@ from molecule.api.routes import (
     partners,
     processes,
     queues,
+    records,
     signals,
     tables,
     triggers,
@@ -160,6 +161,7 @@ def build(
     work_modules = (
         monitoring,
         loads,
+        records,
         events,
         signals,
         in_doubt_requests,

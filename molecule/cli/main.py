@@ -242,6 +242,16 @@ _COMMANDS: Final = (
         _CLUSTER,
     ),
     (
+        "trace",
+        "molecule.cli.diagnostics.trace:trace",
+        (
+            "Show what happened to a record.\n\n"
+            "Finds every record with a business key from `options.track`. On a hub, it also "
+            "searches the sites. Exits with 1 if no record has the key."
+        ),
+        _CLUSTER,
+    ),
+    (
         "erase",
         "molecule.cli.access.erase:erase",
         (

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Self, TypedDict, Unpack
+from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack
 
 import httpx2
 
@@ -11,8 +11,19 @@ from molecule.client import context_file, operations, transport
 from molecule.client.context_file import Context
 from molecule.client.errors import ClientError, ContextError
 from molecule.client.failover import ApiRequest, ApiResponse
-from molecule.client.operations import Call, FileFormat, SearchFilters, Stream, SubmitOptions, T
+from molecule.client.operations import (
+    Call,
+    FileFormat,
+    SearchFilters,
+    Stream,
+    SubmitOptions,
+    T,
+    TraceOptions,
+)
 from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
+
+if TYPE_CHECKING:
+    from molecule.model.responses.records import RecordTrace
 
 
 class Settings(TypedDict, total=False):
@@ -110,6 +121,10 @@ class Client:
     def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
         """Return all dead letters of an execution as one CSV or JSON Lines file."""
         return self._run(operations.rejected_rows(execution, file_format))
+
+    def trace(self, name: str, value: str | int, **options: Unpack[TraceOptions]) -> "RecordTrace":
+        """Return the origin, the events and the outcome of each record with a business key."""
+        return self._run(operations.trace(name, value, options))
 
     def cancel(self, execution: str, *, reason: str = "") -> Execution:
         """Cancel an execution that has not finished."""
@@ -229,6 +244,12 @@ class AsyncClient:
     async def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
         """Return all dead letters of an execution as one CSV or JSON Lines file."""
         return await self._run(operations.rejected_rows(execution, file_format))
+
+    async def trace(
+        self, name: str, value: str | int, **options: Unpack[TraceOptions]
+    ) -> "RecordTrace":
+        """Return the origin, the events and the outcome of each record with a business key."""
+        return await self._run(operations.trace(name, value, options))
 
     async def cancel(self, execution: str, *, reason: str = "") -> Execution:
         """Cancel an execution that has not finished."""

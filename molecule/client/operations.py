@@ -8,7 +8,7 @@ import math
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Final, Literal, TypeAlias, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict, TypeVar
 
 from molecule.client import routes
 from molecule.client.errors import ClientError, Rejected
@@ -16,6 +16,9 @@ from molecule.client.failover import ApiRequest, ApiResponse
 from molecule.client.generated_keys import KEYS
 from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
 from molecule.client.values import to_document
+
+if TYPE_CHECKING:
+    from molecule.model.responses.records import RecordTrace
 
 T = TypeVar("T")
 Call: TypeAlias = Generator[ApiRequest, ApiResponse, T]
@@ -38,6 +41,16 @@ class SubmitOptions(TypedDict, total=False):
     priority: int
     expires: str
     """The latest start: a duration such as `10m`, or a timestamp."""
+
+
+class TraceOptions(TypedDict, total=False):
+    """The options of a trace."""
+
+    environment: str
+    process: str
+    limit: int
+    sites: bool
+    """Whether a hub also searches its sites, which it does by default."""
 
 
 class SearchFilters(TypedDict, total=False):
@@ -172,6 +185,14 @@ def search(filters: SearchFilters, page_size: int) -> Stream[Execution]:
         if not page.get("next"):
             return
         query = {**query, "cursor": page["next"]}
+
+
+def trace(name: str, value: str | int, options: TraceOptions) -> Call["RecordTrace"]:
+    """Read the journeys of the records with a business key."""
+    query = {field: str(option) for field, option in options.items()}
+    query |= {f"track.{name}": str(value), "sites": str(options.get("sites", True)).lower()}
+    result: RecordTrace = (yield routes.TRACE_RECORDS.request(f"trace {name}", query=query)).value
+    return result
 
 
 def follow(execution: str) -> Stream[TimelineEvent]:

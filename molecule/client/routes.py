@@ -54,6 +54,7 @@ if TYPE_CHECKING:
         RowPage,
         RowShape,
     )
+    from molecule.model.responses.records import RecordTrace
     from molecule.model.responses.timelines import TimelinePage, Why
 
 PREFIX: Final = "/api/v1/"
@@ -117,6 +118,7 @@ METRICS_PATH = "/metrics"
 # Executions
 SUBMIT = Route("POST", "executions")
 SUBMIT_BATCH = Route("POST", "executions:batch")
+TRACE_RECORDS: Route[RecordTrace] = Route("GET", "records")
 LIST_EXECUTIONS: Route[ExecutionPage] = Route("GET", "executions")
 GET_EXECUTION: Route[Execution] = Route("GET", "executions/{execution}")
 GET_RESULT = Route("GET", "executions/{execution}/result")

@@ -70,11 +70,16 @@ class ApiContext:
         name: str,
         query: Mapping[str, str],
         fresh: bool,
+        site: str = "",
     ) -> ReadReply:
-        """Read a resource for the request's caller, with query parameters that are valid."""
-        read_request = build_read_request(
-            operation, name, caller=request_caller(request), query=query, fresh=fresh
-        )
+        """Read a resource for the request's caller, with query parameters that are valid.
+
+        With `site`, a hub relays the read to that site.
+        """
+        caller = request_caller(request)
+        if site:
+            caller = caller._replace(site=site)
+        read_request = build_read_request(operation, name, caller=caller, query=query, fresh=fresh)
         pending = retry.call_with_retries(
             lambda left_s: self.node_client.read(
                 read_request, timeout_s=left_s + self._worker_timeout_s(operation)

@@ -42,6 +42,12 @@ def decode(content: bytes) -> dict[int, Member]:
     return {fields[0]: Member(*fields) for fields in orjson.loads(zlib.decompress(content))}
 
 
+def may_hold(content: bytes, documents: Iterable[str]) -> bool:
+    """Return whether a stored batch mentions one of these ids, much faster than `decode`."""
+    members = zlib.decompress(content)
+    return any(orjson.dumps(name) in members for name in documents)
+
+
 def batch_number(position: int) -> int:
     """Return the number of a batch, given how many rows its log entry has written before it."""
     return FIRST_NUMBER + position * _STRIDE

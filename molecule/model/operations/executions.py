@@ -21,6 +21,7 @@ from molecule.model.responses.monitoring import (
     ExecutionSteps,
     FailureGroups,
 )
+from molecule.model.responses.records import RecordTrace
 from molecule.model.responses.timelines import TimelinePage, Why
 
 
@@ -70,6 +71,9 @@ class DecisionArguments(TypedDict):
 
 LIST_EXECUTIONS = ReadOperation(
     "executions", permission="execution.list", scope=Scope.FILTERED, response=ExecutionPage
+)
+TRACE_RECORDS = ReadOperation(
+    "records", permission="execution.timeline", scope=Scope.FILTERED, response=RecordTrace
 )
 GET_EXECUTION = ReadOperation(
     "execution", permission="execution.read", scope=Scope.EXECUTION, response=Execution

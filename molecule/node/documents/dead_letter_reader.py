@@ -5,7 +5,7 @@ in the batch's row is outdated once an erasure has rewritten that document.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
 
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
@@ -64,6 +64,32 @@ class DeadLetterReader:
             every = range(1, dead_letter_batches.MEMBERS_MAX + 1)
             for each in [row] if number < FIRST_NUMBER else await self._rows(row, every):
                 yield each
+
+    async def of_documents(
+        self, query: DeadLetterQuery, documents: Collection[str], *, page_size: int
+    ) -> AsyncIterator[DeadLetterRow]:
+        """Yield the dead letters of these documents, decoding only the batches that have one."""
+        cursor = ""
+        while True:
+            page = await self._store.dead_letters(query, cursor=cursor, limit=page_size)
+            for row in page.rows:
+                rows = [row] if row.position < FIRST_NUMBER else await self._if_held(row, documents)
+                for each in rows:
+                    if each.document in documents:
+                        yield each
+            if not (cursor := page.cursor):
+                return
+
+    async def _if_held(
+        self, batch: DeadLetterRow, documents: Collection[str]
+    ) -> list[DeadLetterRow]:
+        record = self._state().letters.get(LetterId(f"{batch.log_index}.{batch.position}"))
+        if record is None:
+            return []
+        content = await self._payloads.get(record.digests[0])
+        if not await asyncio.to_thread(dead_letter_batches.may_hold, content, documents):
+            return []
+        return await self._rows(batch, self._offsets(batch, skips_resolved=False))
 
     def _offsets(self, batch: DeadLetterRow, *, skips_resolved: bool) -> list[int]:
         state, index, number = self._state(), batch.log_index, batch.position

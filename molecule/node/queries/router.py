@@ -12,6 +12,7 @@ from molecule.model.operations.base import SIGNED_IN, Operation, ReadOperation
 from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -35,6 +36,9 @@ from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.next_steps import NextSteps
 from molecule.node.queries.partners import PartnerQueries
 from molecule.node.queries.queues import QueueQueries
+from molecule.node.queries.records.rejections import Rejections
+from molecule.node.queries.records.search import RecordSearch
+from molecule.node.queries.records.tracer import TraceSources
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries
@@ -96,7 +100,13 @@ class QueryRouter:
         self.approvals = ApprovalQueries(
             state=state, store=store, payloads=payloads, page_size_max=page_size_max
         )
+        rejections = Rejections(state, DeadLetterReader(state, store, payloads), page_size_max)
         owners = (
+            RecordSearch(
+                TraceSources(state, store.records, self.executions, rejections),
+                is_hub=config.hub is not None,
+                page_size_max=page_size_max,
+            ),
             self.executions,
             StepQueries(state=state, store=store, payloads=payloads, executions=self.executions),
             OutcomeQueries(

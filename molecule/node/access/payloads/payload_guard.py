@@ -22,7 +22,7 @@ from molecule.model.operations.dead_letters import (
     REDRIVE_DEAD_LETTER,
     START_BULK_ACTION,
 )
-from molecule.model.operations.executions import LIST_EXECUTIONS
+from molecule.model.operations.executions import LIST_EXECUTIONS, TRACE_RECORDS
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.scopes import Scope
 from molecule.model.operations.sites import RESOLVE_OUTBOX
@@ -54,6 +54,7 @@ _QUEUE_OPERATIONS: Final = (
     RESUME_QUEUE,
     PURGE_QUEUE,
 )
+_SEARCHES: Final = (LIST_EXECUTIONS, LIST_DEAD_LETTERS, TRACE_RECORDS)
 _MAY_QUOTE_IN_ERRORS: Final = (REDRIVE_DEAD_LETTER, DRY_RUN, PUT_ROW)
 
 
@@ -68,7 +69,7 @@ class PayloadGuard:
         if call.operation in _ROW_READS:
             policy.require(actor, READ_PAYLOADS, Resource(call.name.partition("/")[0]))
         is_bulk = call.operation == START_BULK_ACTION
-        if not is_bulk and call.operation not in (LIST_EXECUTIONS, LIST_DEAD_LETTERS):
+        if not is_bulk and call.operation not in _SEARCHES:
             return
         filters = (call.arguments.get("filter") or {}) if is_bulk else call.arguments
         if any(name in ("key", "error") or name.startswith("track.") for name in filters):

@@ -49,6 +49,7 @@ from molecule.model.operations.executions import (
     RESOLVE_EXECUTION,
     RESUME_EXECUTION,
     RETRY_EDITED,
+    TRACE_RECORDS,
 )
 from molecule.model.operations.nodes import GET_NODE, LIST_NODES
 from molecule.model.operations.processes import (
@@ -77,6 +78,7 @@ _RELAYED: Final[tuple[Operation, ...]] = (
     environments.GET_ENVIRONMENT,
     LIST_EXECUTIONS,
     GET_EXECUTION,
+    TRACE_RECORDS,
     CANCEL_EXECUTION,
     RESOLVE_EXECUTION,
     RELEASE_EXECUTION,

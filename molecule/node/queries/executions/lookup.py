@@ -52,13 +52,13 @@ class ExecutionQueries:
         search = await self.retries.resolve(replace(search, within=visibility.deployments(state)))
         search = await journal_matches.resolve(self._store, search)
         if text := query.get("q", "").strip():
-            search = replace(search, text=TextSearch(text, _readable_processes(state)))
+            search = replace(search, text=TextSearch(text, readable_processes(state)))
         if sort and not search.key:
             cursor = query.get("cursor", "")
             return await sorted_page(state, self._store.reports, search, sort=sort, cursor=cursor)
         if not search.key:
-            return await self._search(search)
-        pages = [await self._search(replace(search, key=key)) for key in self._stored_keys(search)]
+            return await self.search(search)
+        pages = [await self.search(replace(search, key=key)) for key in self._stored_keys(search)]
         items = visibility.filter_views(item for page in pages for item in page["items"])
         return {"items": items, "next": None}
 
@@ -72,7 +72,8 @@ class ExecutionQueries:
         )
         return [key for key in (search.key, *scoped) if key in state.keys]
 
-    async def _search(self, search: execution_search.Search) -> View:
+    async def search(self, search: execution_search.Search) -> View:
+        """Return a page of matches, the unfinished ones first."""
         scan = execution_search.Scan(self._state(), search)
         # This only yields; it does not poll.
         while not scan.advance(execution_search.SCANNED_AT_ONCE):  # noqa: ASYNC110
@@ -176,7 +177,7 @@ class ExecutionQueries:
         )
 
 
-def _readable_processes(state: ClusterState) -> frozenset[str] | None:
+def readable_processes(state: ClusterState) -> frozenset[str] | None:
     """Return the processes whose payloads the caller may read, or None for all of them."""
     with visibility.limited_to(current_caller(), READ_PAYLOADS):
         return visibility.deployments(state)

@@ -1,0 +1,72 @@
+"""Build the parts of a trace's response. All functions are pure."""
+
+from collections.abc import Iterable
+from typing import get_args
+
+from molecule.model.records.outcomes import ERRORS, Event, Origin
+from molecule.model.responses.records import RecordEvent, RecordJourney, RecordOutcome
+from molecule.node.operation_handlers import View
+
+
+def journey_view(
+    execution: View, origin: Origin, outcome: RecordOutcome, document: str = ""
+) -> RecordJourney:
+    """Return a journey without events."""
+    return {
+        "environment": execution["environment"],
+        "process": execution["process"],
+        "execution": execution["id"],
+        "document": document,
+        "outcome": outcome,
+        "notes": [],
+        "origin": {
+            "execution": origin.execution,
+            "step": origin.step,
+            "system": origin.system,
+            "name": origin.name,
+            "row": origin.row,
+            "line": origin.line,
+            "at_ms": origin.at_ms or execution["accepted_at_ms"],
+        },
+        "events": [],
+    }
+
+
+def event_view(event: Event, process: str) -> RecordEvent:
+    """Return an event of the journal."""
+    link, is_error = event.link or {}, event.kind in ERRORS
+    receiver = "/".join(filter(None, map(link.get, ("site", "queue", "process"))))
+    return {
+        "kind": "forwarded" if link else event.kind.value,
+        "at_ms": event.at_ms,
+        "process": process,
+        "execution": event.execution,
+        "step": event.step,
+        "system": event.system,
+        "name": "" if is_error else receiver or event.detail,
+        "error_code": event.detail if is_error else "",
+        "count": event.count,
+        "dead_letters": [],
+    }
+
+
+def state_event(execution: View) -> RecordEvent:
+    """Return an event for the present state of an execution."""
+    state = execution["state"].lower()
+    return {
+        "kind": "running" if state == "assigned" else state,
+        "at_ms": execution["changed_at_ms"],
+        "process": execution["process"],
+        "execution": execution["id"],
+        "step": execution["step"],
+        "system": "",
+        "name": "",
+        "error_code": execution["error_code"],
+        "count": 1,
+        "dead_letters": [],
+    }
+
+
+def overall(outcomes: Iterable[RecordOutcome]) -> RecordOutcome:
+    """Return the outcome of a record that took several paths."""
+    return min(outcomes, key=get_args(RecordOutcome).index)
