@@ -214,7 +214,9 @@ class Reply:
     back to this request.
     """
     next_delay_ms: int = field(default=0, kw_only=True)
-    """The time to wait before `next_request`, for polling a job."""
+    """The time to wait before `next_request`, for polling a job. A `once` step waits within one
+    call, unless its operation has the attribute `polls_outcome`. Such polls must send nothing.
+    """
     cluster_effects: tuple[EffectKey, ...] = field(default=(), kw_only=True)
     """The effect keys that the call used with `CallContext.cluster`. The cluster keeps a limited
     number of results for each execution, and releases these at the next checkpoint.
@@ -305,6 +307,8 @@ class CallContext:
     """
     is_once: bool = field(default=False, kw_only=True)
     """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
+    is_known_not_done: bool = field(default=False, kw_only=True)
+    """True if the request was in doubt, and an operator or `verify` found that it had no effect."""
     rejects_records: bool = field(default=False, kw_only=True)
     """True if `on_error` lets a reader return invalid records as `failed_records` and go on."""
     takes_long_lists: bool = field(default=False, kw_only=True)

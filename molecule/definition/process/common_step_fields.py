@@ -216,6 +216,26 @@ class CommonFieldReader:
             effect = Effect(value) if value else declared
         return self._apply_honoured_key(effect)
 
+    def implied_effect(self, *, has_fast_failover: bool) -> Effect:
+        """Return the effect of a `once` operation that an earlier release declared idempotent.
+
+        A process that asks for repeats would be invalid with `once`, so it gets a warning instead.
+        """
+        retry = self.node.items.get("retry")
+        errors = retry.items.get("errors") if retry else None
+        names = [each.text for each in (errors, *errors.elements)] if errors else []
+        repeats = has_fast_failover or ErrorClass.TRANSIENT_UNKNOWN.value in names
+        if "effect" in self.node.items or not repeats:
+            return Effect.ONCE
+        cause = "`fast_failover`" if has_fast_failover else "retrying `transient.unknown`"
+        self.reader.findings.warn(
+            (self.node.line, self.node.column),
+            self.where,
+            f"{cause} lets this step repeat a request that has already arrived",
+            "remove that setting, or set `effect: idempotent` if the target drops duplicates",
+        )
+        return Effect.IDEMPOTENT
+
     def _apply_honoured_key(self, effect: Effect) -> Effect:
         field_node = self.node.items.get("target_honours_key")
         if field_node is None:

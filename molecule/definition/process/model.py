@@ -151,6 +151,16 @@ class StepNode:
         return self.type == "try" and self.component.retries > 0
 
     @property
+    def polls_outcome(self) -> bool:
+        """Whether the step is `once`, and its further requests only ask how the first one ended.
+
+        They need no intent, so the wait survives a failover. With `undo`, one call covers them all,
+        because a compensation must know the outcome.
+        """
+        is_declared = self.effect is Effect.ONCE and hasattr(self.component, "polls_outcome")
+        return is_declared and not self.undo
+
+    @property
     def is_unrepeatable(self) -> bool:
         """Whether an enclosing `try` must not run this step a second time."""
         if self.effect is not Effect.PURE:

@@ -122,6 +122,7 @@ class _ProcessParser:
                 self.root, "", "steps is missing", "add `steps:` with at least one step"
             )
             return None
+        self.steps.has_fast_failover = options.fast_failover
         steps = self.steps.steps(field_node, "steps", StepScope())
         compensation.check_options(self.root, self.reader, options, steps)
         _check_collect(self.root, self.reader, options, steps)

@@ -71,6 +71,7 @@ class StepParser:
     """The files of the processes that are called."""
     total: list[int] = field(default_factory=lambda: [0])
     """The number of steps parsed so far, shared with the parsers of called processes."""
+    has_fast_failover: bool = False
 
     def steps(self, node: YamlNode, where: str, scope: StepScope) -> tuple[StepNode, ...]:
         """Parse a list of steps, omitting the invalid ones."""
@@ -204,6 +205,8 @@ class StepParser:
         connections = self._connections(node, component, where)
         is_operation = component.kind == "operation"
         effect = _effect(fields, spec, instance, is_operation=is_operation)
+        if effect is Effect.ONCE and hasattr(instance, "was_idempotent"):
+            effect = fields.implied_effect(has_fast_failover=self.has_fast_failover)
         fields.warn_about_ignored(spec, is_operation=is_operation)
         retry = fields.retry(effect)
         verify = self._verify(node, where, StepScope(path, verify=True), effect)

@@ -36,7 +36,7 @@ from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates
 from molecule.model.document import Document, count_documents
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
@@ -83,7 +83,7 @@ class Committer:
         run.after_commit.clear()
         waiting, run.waiting = run.waiting, []
         for frame in waiting:
-            if frame.node.effect is Effect.ONCE:
+            if frame.needs_intent:
                 is_ready = frame.committing == number
             else:
                 is_ready = frame.needs <= run.progress.committed
@@ -99,9 +99,7 @@ class Committer:
         self._number = run.next_number()
         run.progress.checkpointed = run.progress.results
         run.wants_commit, run.progress.spent_us = False, 0
-        intents = tuple(
-            self._intent(run, frame) for frame in run.waiting if frame.node.effect is Effect.ONCE
-        )
+        intents = tuple(self._intent(run, frame) for frame in run.waiting if frame.needs_intent)
         checkpoint = self._checkpoint(run)
         updates, run.unsent = run.unsent, UnsentUpdates()
         run.instructions.append(

@@ -15,7 +15,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
 from molecule.engine.state.frames import Batching, Effects, Pages, Sequence
 from molecule.model.document import is_batch
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import EffectKey
@@ -67,7 +67,7 @@ def encode(
         tree["due"] = frame.due_ms
         tree["held_by"] = frame.held_by.value
         tree["held_at"] = frame.held_at
-    if frame.node.effect is Effect.ONCE and frame.request is not None and frame.key:
+    if frame.needs_intent and frame.request is not None and frame.key:
         tree["key"] = frame.key
         tree["request"] = block(request_block(frame))
         if frame.request is not None and frame.request.types:

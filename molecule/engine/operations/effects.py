@@ -179,14 +179,14 @@ def send(run: Run, frame: Effects) -> None:
         return
     frame.due_ms = 0
     is_committed = frame.needs <= run.progress.committed
-    if frame.node.effect is not Effect.ONCE and is_committed:
+    if not frame.needs_intent and is_committed:
         perform(run, frame)
         return
     frame.stage = Stage.WANTS_COMMIT
     frame.committing = 0
     run.waiting.append(frame)
     # A commit that is already in flight may cover everything this request waits for.
-    is_covered = frame.node.effect is not Effect.ONCE and frame.needs <= run.progress.checkpointed
+    is_covered = not frame.needs_intent and frame.needs <= run.progress.checkpointed
     run.wants_commit = run.wants_commit or not is_covered
 
 
@@ -195,9 +195,13 @@ def perform(run: Run, frame: Effects) -> None:
     request = frame.request
     if request is None:
         return
-    if frame.node.effect is Effect.ONCE and run.facts.assume and not frame.is_known_not_done:
-        _resolve_after_restore(run, frame)
-        return
+    if frame.needs_intent and not frame.is_known_not_done:
+        if frame.may_be_done and frame.node.polls_outcome:
+            _mark_in_doubt(run, frame, is_fresh=True)
+            return
+        if run.facts.assume:
+            _resolve_after_restore(run, frame)
+            return
     frame.stage, may_repeat = Stage.PERFORMING, _may_repeat(run, frame)
     write = writes.describe(run, frame) if frame.batching is not None else None
     upcoming = operation_progress.upcoming(frame)
@@ -215,6 +219,7 @@ def perform(run: Run, frame: Effects) -> None:
             writes.single_key_scope(run, frame, may_repeat=may_repeat),
             operation_progress.unbatched_values(run, frame),
             tuple(later for _, later in upcoming) if upcoming else (),
+            is_known_not_done=frame.is_known_not_done,
         ),
     )
 
@@ -277,6 +282,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         document = frame.sequence.documents[frame.next]
         step_outcomes.dead_letter_records(run, frame.sequence, document, event.reply.failed_records)
     if event.reply.next_request is not None and not frame.sequence.dropped:
+        if frame.needs_intent and frame.node.polls_outcome:
+            run.confirm(frame.key, "sent")
         operation_progress.add_page(run, frame, event.reply.values, event.reply.next_request)
         if event.reply.commit_first:
             frame.needs = run.progress.results
@@ -286,7 +293,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         return
     values = operation_progress.with_earlier_pages(frame, event.reply.values)
     progress.count_read(run, frame, values)
-    if frame.node.effect is Effect.ONCE or operation_progress.is_reply_retained(frame):
+    if frame.needs_intent or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
     compensation.register_effect(run, frame, values)
     if isinstance(event.reply, TakenItems) and event.reply.is_older and not run.facts.assume:
@@ -395,7 +402,13 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     frame.duration_us += event.duration_us
     failure = retries.reclassify_unsent(event.failure, sent=event.sent).at(frame.node.path)
     earlier, frame.failed = frame.failed, failure
-    is_once = frame.node.effect is Effect.ONCE
+    is_once = frame.needs_intent
+    if frame.pages is not None and frame.node.polls_outcome:
+        if event.failure.error_class is ErrorClass.TRANSIENT_UNKNOWN:
+            _reopen_intent(run, frame, event.failure)
+            return
+        if failure.error_class is ErrorClass.PERMANENT:
+            frame.pages = None  # The target refused the request, so a resume sends it again.
     if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
         _mark_in_doubt(run, frame, is_fresh=True)
         return
@@ -441,9 +454,17 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
 
 
+def _reopen_intent(run: Run, frame: Effects, failure: Failure) -> None:
+    """Record the intent of an effect whose polls found no outcome, to leave it in doubt unsent."""
+    frame.stage, frame.key, frame.request, frame.pages = Stage.IDLE, NO_KEY, None, None
+    frame.failed = failure.at(frame.node.path)
+    frame.may_be_done, frame.is_known_not_done = True, False
+    proceed(run, frame)
+
+
 def on_request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
     """Make the request wait at its closed connection gate, without using up a try."""
-    if frame.node.effect is Effect.ONCE:
+    if frame.needs_intent:
         # The intent is already committed. Report that nothing was sent, so that the effect cannot
         # become in doubt.
         run.confirm(frame.key, "failed_definitely")

@@ -287,6 +287,8 @@ class PerformRequest:
     """Set if the reply may contain batches: the values of earlier pages that are in none yet."""
     upcoming: tuple[Request, ...] = ()
     """The requests of the next documents, which the reply may answer as well."""
+    is_known_not_done: bool = False
+    """Whether the request was in doubt, and was resolved as not done."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,6 +31,7 @@ from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.document import Document
+from molecule.model.effect import Effect
 from molecule.model.field_types import (
     FieldTypes,
 )
@@ -246,6 +247,11 @@ class Effects:
     """The number of finished documents that are no longer in the step's input."""
     unchanged: int = 0
     """The number of last outputs that are the inputs before `next`."""
+
+    @property
+    def needs_intent(self) -> bool:
+        """Whether the current request is a `once` effect, and not a poll for its outcome."""
+        return self.node.effect is Effect.ONCE and not (self.pages and self.node.polls_outcome)
 
 
 @dataclass(slots=True, eq=False)

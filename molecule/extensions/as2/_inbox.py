@@ -1,7 +1,7 @@
 """Pass asynchronous receipts from the listener to the waiting steps, which may run on any node.
 
 The latest receipts are kept in a fixed number of shared groups. If one is dropped before its step
-has read it, the step resends the message and gets another.
+has read it, the step continues as if that receipt had not arrived.
 """
 
 import asyncio
@@ -49,9 +49,8 @@ class Inbox:
                 owner += 1
             now_ms = max(context.now_ms(), progress.through + 1)
             rows = [row for row in rows if now_ms - row[0] < _KEPT_MS]
-            rows.append(
-                [now_ms, receipt.message_id, receipt.disposition, receipt.mic, receipt.is_signed]
-            )
+            row = [now_ms, receipt.message_id, receipt.disposition, receipt.mic, receipt.is_signed]
+            rows.append(row if receipt.is_positive else [*row, receipt.text])
             content = json.dumps([process, rows[-_PER_GROUP_MAX:]])
             await context.submit((), GroupRecord(group, content, now_ms, closed=False))
 

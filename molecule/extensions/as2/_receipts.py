@@ -16,6 +16,12 @@ from molecule.extensions.as2.agreement import Agreement
 from molecule.sdk import StepError, refused
 
 MEDIA_TYPE: Final = "multipart/report"
+KNOWN_ID: Final = "as2_duplicate"
+INCONCLUSIVE: Final = (KNOWN_ID, "as2_bad_receipt")
+"""The codes of the errors after which the partner may have processed the message."""
+_REPORTS_KNOWN_ID: Final = re.compile(
+    r"duplicate[- ](document|message)|already (been )?(processed|received)", re.IGNORECASE
+)
 _FIELDS_TYPE: Final = "message/disposition-notification"
 _PROCESSED: Final = re.compile(r"processed( ?/ ?warning\b.*)?", re.IGNORECASE)
 _TEXT_LENGTH_MAX: Final = 300
@@ -29,6 +35,7 @@ class ReceiptRequest:
     is_signed: bool
     digests: dict[str, str]
     url: str
+    requires_signature: bool
 
     @classmethod
     def of(cls, message: Incoming) -> "ReceiptRequest":
@@ -40,6 +47,7 @@ class ReceiptRequest:
             is_wanted and "pkcs7-signature" in options,
             {algorithm: name for algorithm, name in names.items() if algorithm in HASHES},
             message.header("receipt-delivery-option") if is_wanted else "",
+            re.search(r"signed-receipt-protocol\s*=\s*required", options) is not None,
         )
 
     @property
@@ -119,7 +127,7 @@ class Receipt:
             _one_line(fields.get("disposition", "").partition(";")[2]),
             _one_line(fields.get("received-content-mic", "").partition(",")[0]).replace(" ", ""),
             message.signed_digest is not None,
-            _one_line(contents.get("text/plain", b"").decode(errors="replace")),
+            _explanation(contents.get("text/plain", b"").decode(errors="replace")),
         )
 
     @property
@@ -130,6 +138,9 @@ class Receipt:
         """Return an error unless this receipt proves that the message arrived unchanged."""
         if not self.is_positive:
             reason = f"{agreement.partner_id} refused {message_id}: {self.disposition}. {self.text}"
+            if _REPORTS_KNOWN_ID.search(f"{self.disposition} {self.text}"):
+                advice = "The partner already knows this Message-ID; ask whether it has the file"
+                return refused(f"{reason.strip()} {advice}", KNOWN_ID)
             return refused(reason.strip(), "as2_rejected")
         # A partner may recognize a resent message by its ID, without opening it.
         is_duplicate = "duplicate" in self.disposition.lower()
@@ -155,6 +166,13 @@ def invalid(message_id: str, problem: str) -> StepError:
         f"the receipt for {message_id} is invalid: {problem}; the partner may have the message",
         "as2_bad_receipt",
     )
+
+
+def _explanation(text: str) -> str:
+    """Shorten a receipt's text, without losing a remark that the Message-ID is known."""
+    text = " ".join(text.split())
+    remark = _REPORTS_KNOWN_ID.search(text)
+    return _one_line(text[max(0, remark.end() - _TEXT_LENGTH_MAX // 2) :] if remark else text)
 
 
 def _one_line(text: str) -> str:

@@ -164,7 +164,7 @@ class Receiver:
             raise Refusal("the encrypted data is damaged", DECRYPTION)
         # Without the receipt that it asked for, the sender would consider the message lost.
         try:
-            if wanted.is_signed:
+            if wanted.is_signed and (wanted.requires_signature or self._client.keys.own):
                 self._client.keys.signer()
             if wanted.url:
                 self._client.receipt_destination(wanted.url)

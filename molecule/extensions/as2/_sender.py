@@ -1,6 +1,7 @@
 """Send a message and obtain its receipt."""
 
 import asyncio
+import secrets
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,7 +15,7 @@ from molecule.extensions.as2._mime import Incoming, Outgoing
 from molecule.extensions.as2._receipts import Receipt
 from molecule.extensions.as2._refusals import Refusal, parsing
 from molecule.extensions.as2.connector import RECEIPT_BYTES_MAX, As2
-from molecule.sdk import CallContext, ErrorClass, Reply, Request, Stored, refused
+from molecule.sdk import CallContext, ErrorClass, Reply, Request, StepError, Stored, refused
 
 _SENDS_MAX: Final = 3
 _POLL_MS_MIN: Final = 500
@@ -31,9 +32,29 @@ class Sender:
 
     async def perform(self) -> Reply:
         """Send the message, or check for its asynchronous receipt. Raises `StepError`."""
-        agreement, sent = self.client.agreement, self.request.body.get("sent")
-        if sent is None:
-            return await self._send(agreement.message_id(self.call.effect_key), 1)
+        sent = self.request.body.get("sent")
+        try:
+            return await (self._start() if sent is None else self._poll(sent))
+        except StepError as error:
+            if self.call.is_once and error.error_code in _receipts.INCONCLUSIVE:
+                unknown = ErrorClass.TRANSIENT_UNKNOWN
+                raise refused(error.message, error.error_code, unknown) from None
+            raise
+
+    async def _start(self) -> Reply:
+        """Send under the effect's Message-ID, or a new one if the partner may block that ID."""
+        agreement, may_renew = self.client.agreement, self.call.is_known_not_done
+        # An asynchronous refusal would arrive after this call, when nothing may be sent.
+        if not (may_renew and agreement.receipt_url):
+            try:
+                return await self._send(agreement.message_id(self.call.effect_key), 1)
+            except StepError as error:
+                if not may_renew or error.error_code != _receipts.KNOWN_ID:
+                    raise
+        return await self._send(agreement.message_id(secrets.token_hex()), 1)
+
+    async def _poll(self, sent: Mapping[str, Any]) -> Reply:
+        agreement = self.client.agreement
         message_id, mics, failure = sent["message_id"], sent["mics"], None
         for arrival in await _inbox.arrivals(self.call, agreement, message_id):
             error = arrival.receipt.error(agreement, message_id, mics)
@@ -45,7 +66,8 @@ class Sender:
         if failure is not None:
             raise failure
         waited_ms = _now_ms() - sent["at_ms"]
-        if waited_ms < agreement.receipt_timeout_ms:
+        # Without resends, the partner still has the same total time.
+        if waited_ms < agreement.receipt_timeout_ms * (_SENDS_MAX if self.call.is_once else 1):
             return self._waiting(sent, waited_ms // 2)
         if sent["count"] < _SENDS_MAX and not self.call.is_once:
             return await self._send(message_id, sent["count"] + 1)
@@ -118,6 +140,7 @@ class Sender:
             detail=f"{sent['message_id']}: waiting for the receipt",
             next_request=Request(self.request.target, {**self.request.body, "sent": sent}),
             next_delay_ms=min(max(delay_ms, _POLL_MS_MIN), _POLL_MS_MAX),
+            commit_first="sent" not in self.request.body,
         )
 
     def _delivered(self, message_id: str, mics: list[str], receipt: Receipt | None) -> Reply:

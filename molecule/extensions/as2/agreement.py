@@ -32,7 +32,9 @@ FIELDS: Final = {
         required=False,
     ),
     "receipt_timeout": Field.duration(
-        "Time to wait for an asynchronous receipt before resending.", default="10m"
+        "The step waits three times this long for an asynchronous receipt. With "
+        "`effect: idempotent`, it resends after each period.",
+        default="10m",
     ),
     "require_signature": Field.boolean("Refuse messages that are not signed.", default=True),
     "require_encryption": Field.boolean("Refuse messages that are not encrypted.", default=True),

@@ -44,7 +44,7 @@ _ADDRESSES: Final = {
     "base_url": Field.text("URL at which the partner receives messages.", required=False),
     "partner_receipt_url": Field.text(
         "URL for the asynchronous receipts that the partner requests. Default: the URL in the "
-        "request, which must have the scheme, host and port of `base_url`.",
+        "request, which must have the scheme, host and port of `base_url`, or the next port.",
         required=False,
     ),
     "identity": Field.credential(
@@ -107,6 +107,8 @@ class As2:
         self._receipt_url = settings.optional_text("partner_receipt_url") or ""
         origins = {_split(url)[0] for url in (self._url, self._receipt_url) if url}
         self._servers = {origin: self._http(origin) for origin in origins}
+        if self._port and not self._receipt_url and (origin := _next_port(self._url)):
+            self._servers[origin] = self._http(origin, auth=None, credential=None)
 
     async def open(self) -> None:
         """Load the certificates, without connecting or listening."""
@@ -191,11 +193,12 @@ class As2:
         request = Request(f"POST {url.partition('?')[0]}", body)
         return await self._servers[origin].fetch(request, call, needs_body=False)
 
-    def _http(self, base_url: str) -> JsonApi:
-        return JsonApi(_http_settings(self._settings, base_url=base_url), self._credential)
+    def _http(self, base_url: str, **changes: None) -> JsonApi:
+        settings = _http_settings(self._settings, base_url=base_url, **changes)
+        return JsonApi(settings, self._credential)
 
 
-def _http_settings(settings: Config, **changes: str) -> Config:
+def _http_settings(settings: Config, **changes: str | None) -> Config:
     values = {
         name: settings.anything(name) if name in settings else field.default
         for name, field in _HTTP.fields.items()
@@ -215,6 +218,12 @@ def _split(url: str) -> tuple[str, str]:
     if port == (443 if url.startswith("https") else 80):
         origin = origin.rpartition(":")[0]
     return origin, match["path"] or "/"
+
+
+def _next_port(url: str) -> str:
+    """Return the origin one port above the URL's own, where OpenAS2 takes receipts, or ""."""
+    server, _, port = _split(url)[0].rpartition(":")
+    return _split(f"{server}:{int(port) + 1}")[0] if port.isdecimal() else ""
 
 
 def _check(settings: Config, agreement: Agreement) -> None:

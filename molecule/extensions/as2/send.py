@@ -46,13 +46,13 @@ _HEADER_LENGTH_MAX: Final = 255
         },
         connection=True,
         errors=(
-            "permanent: `as2_rejected`, `as2_bad_receipt`, `as2_certificate` or a 4xx status. "
-            "transient.definite: no connection. transient.unknown: `as2_no_receipt`, or a timeout "
-            "or 5xx after sending."
+            "permanent: `as2_rejected`, `as2_certificate` or a 4xx status. "
+            "transient.definite: no connection. transient.unknown: `as2_no_receipt`, "
+            "`as2_bad_receipt`, `as2_duplicate`, or a timeout or 5xx after sending."
         ),
         across_failover=(
-            "The message is resent with the same Message-ID, by which the partner recognizes a "
-            "duplicate. A wait for an asynchronous receipt continues."
+            "A message that may have arrived is in doubt. With `effect: idempotent`, it is resent "
+            "with the same Message-ID. A wait for an asynchronous receipt continues."
         ),
         example=Example(
             config="{type: as2.send, connection: retailer, content: '${text}', filename: a.csv}",
@@ -72,9 +72,11 @@ _HEADER_LENGTH_MAX: Final = 255
     ),
 )
 class As2Send:
-    """Derives the Message-ID from the effect key, so every attempt has the same one."""
+    """Sends at most once, because some AS2 servers process a repeated Message-ID again."""
 
-    effect = Effect.IDEMPOTENT
+    effect = Effect.ONCE
+    was_idempotent = True
+    polls_outcome = True
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

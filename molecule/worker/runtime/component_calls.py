@@ -128,7 +128,8 @@ async def perform(
         async with time_limit(call, _BACKSTOP_S):
             if rows is not None:
                 reply = await step.component.perform_rows(client, rows, call)
-            elif step.effect is Effect.ONCE:  # One intent covers all pages.
+            elif step.effect is Effect.ONCE and not step.polls_outcome:
+                # One intent covers all pages.
                 reply = await perform_all(
                     step.component, client, instruction.request, call, asyncio.sleep
                 )

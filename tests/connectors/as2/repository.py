@@ -15,6 +15,7 @@ steps:
     type: as2.send
     connection: as-peer
     filename: received
+    effect: idempotent
     timeout: 5m
     retry: {max: 30}
 """

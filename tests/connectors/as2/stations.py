@@ -36,7 +36,7 @@ class Station(testing.FakeTriggerContext):
         *_, last = self.cluster.executions.values()
         return last.documents[0].properties["trigger"]["message"]
 
-    async def send(self, value=BINARY, key="e1/it/0", **fields):
+    async def send(self, value=BINARY, key="e1/it/0", call=(), **fields):
         async def read(name):
             return self.cluster.progress(shared_group(self.environment, name)).name
 
@@ -46,7 +46,7 @@ class Station(testing.FakeTriggerContext):
         config = json.dumps({"type": "as2.send", "connection": "c", **fields}, ensure_ascii=False)
         step = testing.make_step(config).component
         request = step.prepare(testing.make_document(value), testing.make_context())
-        call = replace(testing.make_call(key), read_shared_group=read, fetch=fetch)
+        call = replace(testing.make_call(key), read_shared_group=read, fetch=fetch, **dict(call))
         async with asyncio.timeout(60):
             reply = await perform_all(
                 step, self.client, request, call, lambda _: asyncio.sleep(0.02)
@@ -78,7 +78,8 @@ async def station(
     }
     defaults = {"local_id": name, "partner_id": other, "listen": f"127.0.0.1:{port}"}
     defaults |= {"identity": "env:OWN", "partner_certificate": "env:OTHER"}
-    client = testing.make_client("as2", json.dumps(defaults | settings), secrets)
+    settings = {name: value for name, value in (defaults | settings).items() if value is not None}
+    client = testing.make_client("as2", json.dumps(settings), secrets)
     await client.open()
     context = Station(cluster or testing.FakeCluster(), client, process=process)
     context.url, context.started = url_of(port), asyncio.Event()
@@ -108,9 +109,9 @@ async def pair(shop=(), *, is_async=False, **peer):
 
 
 @asynccontextmanager
-async def recording(respond=None):
+async def recording(respond=None, port=0):
     """Yield the URL of a server, and a list of the headers and bodies that it receives."""
-    requests, port = [], programs.free_port()
+    requests, port = [], port or programs.free_port()
 
     async def handle(request):
         requests.append((dict(request.headers), await request.read()))

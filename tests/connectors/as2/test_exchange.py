@@ -106,7 +106,9 @@ async def test_the_next_listener_delivers_an_outstanding_receipt():
 
 async def test_receipts_go_only_to_configured_servers():
     headers, body = await captured()
-    async with recording() as (known, delivered), recording() as (other, misdirected):
+    async with recording() as first, recording() as second:
+        # The port after the known one would be allowed.
+        (other, misdirected), (known, delivered) = sorted((first, second))
         headers |= {"Disposition-Notification-To": "x", "Receipt-Delivery-Option": other}
         async with station(base_url=known) as shop:
             status, text = await shop.post(headers, body)
@@ -116,6 +118,58 @@ async def test_receipts_go_only_to_configured_servers():
             await shop.post(headers, body)
             await until(lambda: delivered)
     assert misdirected == []
+
+
+async def test_a_receipt_may_go_to_the_next_port_without_the_password():
+    (headers, body), port = await captured(), programs.free_port()
+    login = {"auth": {"type": "basic", "user": "shop"}, "credential": "env:P"}
+    async with (
+        recording(port=port) as (url, delivered),
+        station(base_url=url_of(port - 1), secrets={"env:P": "secret"}, **login) as shop,
+    ):
+        headers |= {"Disposition-Notification-To": "x", "Receipt-Delivery-Option": url}
+        assert await shop.post(headers, body) == (200, "")
+        await until(lambda: delivered)
+    assert "Authorization" not in delivered[0][0]
+
+
+@pytest.mark.parametrize(("importance", "values"), [("optional", [b"x"]), ("required", [])])
+async def test_only_a_required_receipt_signature_needs_an_identity(importance, values):
+    options = f"signed-receipt-protocol={importance}, pkcs7-signature"
+    headers = {"Disposition-Notification-To": "x", "Disposition-Notification-Options": options}
+    async with station(identity=None, **OPEN) as shop:
+        _, receipt = await shop.post(headers, b"x")
+    assert shop.cluster.values() == values
+    assert ("processed/error" in receipt) == (not values)
+
+
+async def test_a_refused_message_id_is_in_doubt_and_replaced_only_when_resolved_as_not_done():
+    async def respond(headers, _):
+        message_id, outcome = headers["Message-ID"], ""
+        if message_id == requests[0][0]["Message-ID"]:
+            outcome = Refusal("Greetings. " * 40 + "This ID has been already processed")
+        receipt = _receipts.write(shop.client.agreement, shop.client.keys, message_id, outcome, "")
+        return web.Response(body=receipt.body.read(), headers=receipt.headers)
+
+    async with (
+        recording(respond) as (url, requests),
+        station(base_url=url, receipt="unsigned") as shop,
+    ):
+        with pytest.raises(StepError, match="already knows this Message-ID") as raised:
+            await shop.send(call={"is_once": True})
+        assert (raised.value.error_class, len(requests)) == (ErrorClass.TRANSIENT_UNKNOWN, 1)
+        result = await shop.send(call={"is_once": True, "is_known_not_done": True})
+    assert (result["disposition"], len(requests)) == ("processed", 3)
+
+
+async def test_a_once_step_does_not_resend_for_a_missing_receipt():
+    async with (
+        recording() as (url, requests),
+        station(base_url=url, receipt_url=url, receipt_timeout="1ms") as shop,
+    ):
+        with pytest.raises(StepError, match="no valid receipt") as raised:
+            await shop.send(call={"is_once": True})
+    assert (raised.value.error_class, len(requests)) == (ErrorClass.TRANSIENT_UNKNOWN, 1)
 
 
 async def test_without_a_receipt_the_message_is_resent_and_then_fails():

@@ -8,5 +8,6 @@ steps:
     type: as2.send
     connection: supplier-as2
     content_type: application/edi-x12
+    effect: idempotent  # This partner drops a repeated Message-ID. Remove the line if yours does not.
     timeout: 60s
     retry: {max: 20}
