@@ -18,6 +18,7 @@ from molecule.sdk.testing import make_call, make_client, make_context, make_docu
 
 INVOICE = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "I-1"}]}
 INVOIC = {"message": {"e2": {"c1": "INVOIC", "c2": "D"}}, "segments": [{"tag": "BGM", "e2": "é"}]}
+SECRETS = {"env:USER": "SHOP7", "env:WORD": "OPEN", "env:LONG": "much-too-long-to-fit"}
 ORDERS = "ST*850*0001~BEG*00*SA*A~SE*3*0001~ST*850*0002~BEG*00*SA*B~SE*3*0002~"
 UNH = "UNH+1+ORDERS:D:96A:UN'BGM+220+A'UNT+3+1'"
 
@@ -74,7 +75,7 @@ class Shop:
 
     def configure(self, **settings):
         base = {"standard": "x12", "local_id": "SHOP", "partner_id": "ACME", "transport": "out"}
-        self.partner = make_client("edi", json.dumps(base | settings))
+        self.partner = make_client("edi", json.dumps(base | settings), SECRETS)
         return self.partner
 
     async def table(self, change, *, effect_key):
@@ -169,7 +170,7 @@ async def test_a_999_and_a_requested_ta1():
         ("SE*3*0002", "SE*3*0009", 1, "AK5*R*3~", "wrong_control_numbers"),
         ("*0002", "*0001", 1, "AK5*R*23~", "reused_control_numbers"),
         ("SE*3*0001~", "", 1, "AK5*R*2~", None),
-        ("BEG*00*SA*B", "?", 1, "AK5*R*5~", None),
+        ("BEG*00*SA*B", "?", 1, "AK2*850*0002~AK3*ZZZ*2**1~AK5*R*5~", None),
         ("GE*2*5", "GE*3*5", 0, "AK9*R*3*2*0*5~", "wrong_counts"),
         ("GE*2*5", "GE*2*6", 0, "AK9*R*2*2*0*4~", "wrong_control_numbers"),
         ("GE*2*5~", "", 0, "AK9*R*2*2*0*3~", None),
@@ -202,6 +203,7 @@ async def test_a_defect_is_rejected_unless_tolerated(old, new, accepted, answer,
         (edifact(), 1, "CONTRL:D:3:UN'UCI+R7+ACME+SHOP+7'UCM+1+ORDERS:D:96A:UN+7'UNT+4+"),
         (edifact().replace("UNOC:3", "UNOC:4"), 1, "CONTRL:4:1:UN'"),
         (edifact().replace("UNT+3", "UNT+4"), 0, "+7'UCM+1+ORDERS:D:96A:UN+4+29'"),
+        (edifact().replace("BGM", "b"), 0, "+4+18'UCS+2+15'"),
         (edifact().replace("UNZ+1+R7", "UNZ+1+R8"), 0, "UCI+R7+ACME+SHOP+4+28'UNT"),
         (edifact(f"UNG+ORDERS+A+B+260301:1200+G'{UNH}UNE+1+G'"), 1, "+7'UCF+G+A+B+7'UCM+1"),
     ],
@@ -341,6 +343,10 @@ async def test_overdue_exchanges_are_counted_and_listed(monkeypatch):
         ({**INVOICE, "message": {"e1": "123"}}, "functional_id"),
         ([INVOICE, {**INVOICE, "message": {"e1": "850"}}], "same type"),
         ({**INVOICE, "segments": [{"tag": "BIG", "e1": "a~b"}]}, "delimiter"),
+        (
+            [{**INVOICE, "message": {"e1": "837", "e3": f"005010X22{n}"}} for n in "23"],
+            "one version",
+        ),
     ],
 )
 async def test_an_invalid_message_uses_no_number(value, problem):
@@ -362,3 +368,72 @@ async def test_an_invalid_message_uses_no_number(value, problem):
 def test_an_invalid_partner_file_names_the_setting(name, value):
     with pytest.raises(InvalidConfig, match=name):
         Shop(**{name: value})
+
+
+@pytest.mark.parametrize(
+    ("reference", "field", "version"),
+    [
+        ("005010X279A1", "", "005010X279A1"),
+        ("", "version: 004010X092A1", "004010X092A1"),
+        ("HOUSE RULES", "", "005010X222A1"),
+    ],
+)
+async def test_the_group_has_the_version_of_its_messages(reference, field, version):
+    shop = Shop(version="005010X222A1")
+    shop.steps["send"] = make_step(f"{{type: edi.send, connection: acme, {field}}}").component
+    await shop.run("send", {**INVOICE, "message": {"e1": "270", "e3": reference}})
+    assert f"*{version[:5]}*000000001*" in shop.sent[0]
+    assert f"*X*{version}~ST*270*" in shop.sent[0]
+
+
+@pytest.mark.parametrize(
+    ("version", "text", "remedy"),
+    [
+        ("UNOA:2", "a", {"version": "UNOB:2"}),
+        ("UNOA:2", "#", {"characters": "any"}),
+        ("UNOB:2", "@", {"version": "UNOC:3"}),
+        ("UNOC:3", "A\nB", {"characters": "any"}),
+        ("005010", "A\rB", {"characters": "any"}),
+        ("005010", "é", {"charset": "utf-8"}),
+    ],
+)
+async def test_a_character_is_sent_only_if_the_partner_accepts_it(version, text, remedy):
+    settings = {"standard": "edifact" if ":" in version else "x12", "version": version}
+    segments = [{"tag": "FTX", "e1": "A-1 (2%)"}, {"tag": "FTX", "e4": {"c2": text}}]
+    shop, message = (
+        Shop(**settings),
+        (INVOIC if ":" in version else INVOICE) | {"segments": segments},
+    )
+    with pytest.raises(
+        StepError, match=rf"message 1, segments\[1\].e4.c2: .*`{next(iter(remedy))}"
+    ):
+        await shop.run("send", message)
+    assert not shop.state.key_tables
+    shop.configure(**settings | remedy)
+    await shop.run("send", message)
+    assert f":{text}".encode() in next(iter(shop.started.values()))
+
+
+@pytest.mark.parametrize(
+    ("settings", "message", "received", "parts"),
+    [
+        ({"authorization": "env:USER"}, INVOICE, x12(), ["ISA*03*SHOP7     *01*OPEN      *ZZ*"]),
+        (
+            {"standard": "edifact", "password_qualifier": "BB", "partner_routing": "DOCK"},
+            INVOIC,
+            edifact(),
+            ["+SHOP+ACME::DOCK+", "+OPEN:BB"],
+        ),
+    ],
+)
+async def test_every_envelope_has_the_password_and_routing(settings, message, received, parts):
+    shop = Shop(password="env:WORD", **settings)
+    await shop.partner.open()
+    await shop.run("send", message)
+    await shop.run("receive", received)
+    assert [all(part in sent for part in parts) for sent in shop.sent] == [True, True]
+
+
+async def test_a_password_that_does_not_fit_is_not_quoted():
+    with pytest.raises(InvalidConfig, match=r"password: must have 1 to 10 printable ASCII \w+$"):
+        await Shop(password="env:LONG").partner.open()

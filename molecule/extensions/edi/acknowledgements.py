@@ -4,7 +4,9 @@ Invariant: acknowledgements never answer each other without end. A 997 or 999 ge
 and a TA1 or CONTRL gets nothing.
 """
 
+import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from molecule.extensions.edi.incoming import accepted_messages, message_types, state_of
@@ -33,6 +35,10 @@ _CODES: Final = {
 }
 _GROUP_RESULTS: Final = {"accepted": "A", "partly_accepted": "P", "rejected": "R"}
 _999_VERSION: Final = "005010X231A1"
+_GROUP_CODES_SINCE: Final = {"19": "005010"}
+"""The first version with an AK905 code. The element is optional, so older 997s omit the code."""
+_INVALID_SEGMENTS_MAX: Final = 100
+_TAG: Final = re.compile("[A-Z][A-Z0-9]{1,2}")
 _CONTRL_VERSIONS: Final = {"3": ("D", "3"), "4": ("4", "1")}
 """CONTRL's version and release for each syntax version. Earlier syntaxes use 2:2."""
 
@@ -46,7 +52,7 @@ def acknowledge(interchange: Envelope, partner: Partner) -> Iterator[Outgoing]:
     detail = f"answers {interchange.control_number}"
     if not partner.is_x12:
         if kind != "none":
-            yield _contrl(interchange, detail)
+            yield _contrl(interchange, partner, detail)
         return
     isa: dict[str, Any] = {name: header[name] for name in ("e12", "e15") if name in header}
     if element_value(header, 14) == "1" or (interchange.defects and kind != "none"):
@@ -60,26 +66,29 @@ def acknowledge(interchange: Envelope, partner: Partner) -> Iterator[Outgoing]:
             version = _999_VERSION if kind == "999" else element_value(group.header, 8)[:6]
             sender, receiver = _copy(group, 3, 2)
             gs = {"e1": "FA", "e2": sender, "e3": receiver, "e8": version or partner.version}
-            yield Outgoing(kind, [_functional(group, kind)], isa, gs, detail)
+            yield Outgoing(kind, [_functional(group, kind, gs["e8"])], isa, gs, detail)
 
 
-def _functional(group: Envelope, kind: str) -> dict[str, Any]:
+def _functional(group: Envelope, kind: str, version: str) -> dict[str, Any]:
     is_999 = kind == "999"
     segments = [_segment("AK1", *_copy(group, *((1, 6, 8) if is_999 else (1, 6))))]
     for message in () if group.defects else group.children:
         result = "R" if message.defects else "A"
         segments += [
             _segment("AK2", *_copy(message, *((1, 2, 3) if is_999 else (1, 2)))),
+            *_segment_errors(message, "IK3" if is_999 else "AK3"),
             _segment("IK5" if is_999 else "AK5", result, _codes(message).message),
         ]
     received, accepted = len(group.children), len(list(accepted_messages(group)))
     declared = element_value(group.trailer, 1)
     counts = (declared if declared.isdecimal() else received, received, accepted)
-    segments.append(_segment("AK9", _GROUP_RESULTS[state_of(group)], *counts, _codes(group).group))
+    code = _codes(group).group
+    code = code if version >= _GROUP_CODES_SINCE.get(code, "") else ""
+    segments.append(_segment("AK9", _GROUP_RESULTS[state_of(group)], *counts, code))
     return {"message": {"e1": kind, "e3": _999_VERSION if is_999 else ""}, "segments": segments}
 
 
-def _contrl(interchange: Envelope, detail: str) -> Outgoing:
+def _contrl(interchange: Envelope, partner: Partner, detail: str) -> Outgoing:
     header = interchange.header
     syntax = {"c1": element_value(header, 1), "c2": element_value(header, 1, 2)}
     version, release = _CONTRL_VERSIONS.get(syntax["c2"], ("2", "2"))
@@ -87,7 +96,11 @@ def _contrl(interchange: Envelope, detail: str) -> Outgoing:
         "message": {"e2": {"c1": "CONTRL", "c2": version, "c3": release, "c4": "UN"}},
         "segments": list(_responses(interchange)),
     }
-    unb = {"e1": syntax, "e2": header["e3"], "e3": header["e2"], "e11": header.get("e11")}
+    sender, recipient = (
+        partner.local.in_unb | header["e3"][0],
+        partner.remote.in_unb | header["e2"][0],
+    )
+    unb = {"e1": syntax, "e2": sender, "e3": recipient, "e11": header.get("e11")}
     return Outgoing("CONTRL", [message], unb, detail=detail)
 
 
@@ -95,8 +108,22 @@ def _responses(envelope: Envelope) -> Iterator[dict[str, Any]]:
     tag = {"interchange": "UCI", "group": "UCF", "message": "UCM"}[envelope.level.name]
     subject = _copy(envelope, 1, 2) if tag == "UCM" else _copy(envelope, 5, 2, 3)
     yield _segment(tag, *subject, "4" if envelope.defects else "7", _codes(envelope).edifact)
+    yield from _segment_errors(envelope, "UCS")
     for child in () if envelope.defects else envelope.children:
         yield from _responses(child)
+
+
+def _segment_errors(message: Envelope, kind: str) -> Iterator[dict[str, Any]]:
+    """Yield an AK3, IK3 or UCS for each segment with an invalid tag or invalid data."""
+    for position, tag in islice(message.invalid_segments.items(), _INVALID_SEGMENTS_MAX):
+        has_valid_tag = _TAG.fullmatch(tag)
+        if kind == "UCS":
+            yield _segment(kind, position, "21" if has_valid_tag else "15")
+        else:
+            # The element is mandatory, and must itself look like a tag.
+            nearest = _TAG.search(tag.upper())
+            code = "8" if has_valid_tag else "1"
+            yield _segment(kind, nearest[0] if nearest else "ZZZ", position, "", code)
 
 
 def _codes(envelope: Envelope) -> _Codes:

@@ -47,6 +47,7 @@ class Outgoing:
         version = self.group.get("e8", partner.version)
         wants_ta1 = partner.expect == "receipt" and self.awaits_acknowledgement(partner)
         isa = {
+            **partner.security,
             "e5": local.qualifier, "e6": local.id, "e7": remote.qualifier, "e8": remote.id,
             "e9": f"{at:%y%m%d}", "e10": f"{at:%H%M}", "e12": version[:5], "e13": number,
             "e14": "1" if wants_ta1 else "0", "e15": "T" if partner.is_test else "P",
@@ -69,10 +70,11 @@ class Outgoing:
         date = f"{at:%Y%m%d}" if syntax["c2"] == "4" else f"{at:%y%m%d}"
         unb = {
             "e1": syntax,
-            "e2": {"c1": partner.local.id, "c2": partner.local.qualifier},
-            "e3": {"c1": partner.remote.id, "c2": partner.remote.qualifier},
+            "e2": partner.local.in_unb,
+            "e3": partner.remote.in_unb,
             "e4": {"c1": date, "c2": f"{at:%H%M}"},
             "e5": number,
+            **partner.security,
             "e9": "1" if self.awaits_acknowledgement(partner) else "",
             "e11": "1" if partner.is_test else "",
             **self.interchange,

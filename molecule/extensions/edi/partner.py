@@ -3,12 +3,13 @@
 import asyncio
 import re
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from molecule.sdk import Config, ConnectorSpec, Example, Field, InvalidConfig, connector
 from molecule.sdk.edi import Defect, parse_edi_layout
 
 CONTROL_NUMBER_MAX: Final = 999_999_999
+X12_VERSION: Final = "[0-9]{6}[A-Z0-9]{0,6}"
 TOLERABLE: Final = (
     Defect.WRONG_COUNTS,
     Defect.WRONG_CONTROL_NUMBERS,
@@ -27,6 +28,12 @@ class Party(NamedTuple):
     id: str
     qualifier: str
     application: str
+    routing: str = ""
+
+    @property
+    def in_unb(self) -> dict[str, str]:
+        """The sender or recipient element of an EDIFACT interchange header."""
+        return {"c1": self.id, "c2": self.qualifier, "c3": self.routing}
 
     def __str__(self) -> str:
         return f"{self.qualifier}:{self.id}" if self.qualifier else self.id
@@ -56,6 +63,12 @@ def _optional(doc: str) -> Field:
             "partner_qualifier": _optional("Qualifier of `partner_id`. Default for X12: `ZZ`."),
             "local_application": _optional("Your code in X12's `GS`. Default: `local_id`."),
             "partner_application": _optional("The partner's code in `GS`. Default: `partner_id`."),
+            "local_routing": _optional("Your address for reverse routing in EDIFACT's `UNB`."),
+            "partner_routing": _optional("The partner's routing address in `UNB`."),
+            "authorization": Field.credential("Authorization information to send in `ISA02`."),
+            "authorization_qualifier": _optional("Its qualifier, `ISA01`. Default: `03`."),
+            "password": Field.credential("Password to send in `ISA04` or `UNB`."),
+            "password_qualifier": _optional("Its qualifier. Default for X12's `ISA03`: `01`."),
             "version": _optional(
                 "X12 version (`GS08`) or EDIFACT syntax to send. Default: `005010` or `UNOC:3`."
             ),
@@ -90,14 +103,22 @@ def _optional(doc: str) -> Field:
                 maximum=20_000,
             ),
             "charset": Field.choice(
-                "Character encoding. EDIFACT is sent in the encoding of its syntax instead.",
+                "Character encoding. By default, UTF-8 is read and X12 is sent as ASCII. EDIFACT "
+                "is sent in the encoding of its syntax instead.",
                 ("utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252"),
-                default="utf-8",
+                required=False,
+            ),
+            "characters": Field.choice(
+                "Characters that sent messages may contain. `standard` refuses line breaks, other "
+                "control characters, and those outside the partner's character set.",
+                ("standard", "any"),
+                default="standard",
             ),
             "layout": Field.any(
                 "Delimiters and loops, as for the [format](formats.md#x12-and-edifact)."
             ),
         },
+        addresses=("authorization", "password"),
         example=Example(
             config="{standard: x12, local_id: SHOP, partner_id: ACME, transport: deliver-to-acme}"
         ),
@@ -106,7 +127,7 @@ def _optional(doc: str) -> Field:
 class Partner:
     """Holds the validated settings of a partner file. It opens no network connection."""
 
-    def __init__(self, settings: Config, _credential: Callable[[str], str]) -> None:
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self.standard = settings.text("standard")
         self.is_x12 = self.standard == "x12"
         self.local, self.remote = self._party(settings, "local"), self._party(settings, "partner")
@@ -122,7 +143,13 @@ class Partner:
         self.expect_within_ms = settings.duration_ms("expect_within")
         self.first_control_number = settings.integer("first_control_number")
         self.history = settings.integer("history")
-        self.charset = settings.text("charset")
+        self.charset = settings.optional_text("charset") or "utf-8"
+        self.has_charset = settings.has("charset")
+        self.checks_characters = settings.text("characters") == "standard"
+        self._settings, self._credential = settings, credential
+        self._check_envelope_settings()
+        self.security: dict[str, Any] = {}
+        """The elements of the interchange header that hold credentials, once the client is open."""
         self.layout = parse_edi_layout(self.standard, settings.anything("layout") or {})
         self.tolerated = set(settings.texts("tolerate"))
         if unknown := self.tolerated.difference(TOLERABLE):
@@ -139,18 +166,43 @@ class Partner:
         qualifier = settings.optional_text(f"{side}_qualifier") or ("ZZ" if self.is_x12 else "")
         if not re.fullmatch("[A-Z0-9]{2}" if self.is_x12 else "[A-Z0-9]{0,4}", qualifier):
             raise InvalidConfig(f'{side}_qualifier: must be a code such as ZZ or "14"')
-        return Party(name, qualifier, settings.optional_text(f"{side}_application") or name)
+        application = settings.optional_text(f"{side}_application") or name
+        return Party(name, qualifier, application, settings.optional_text(f"{side}_routing") or "")
+
+    def _check_envelope_settings(self) -> None:
+        settings = self._settings
+        for name in ("local_routing", "partner_routing") if self.is_x12 else ("authorization",):
+            if settings.has(name):
+                raise InvalidConfig(f"{name}: {self.standard} has no such element; remove it")
+        for name in filter(settings.has, ("authorization_qualifier", "password_qualifier")):
+            if not re.fullmatch("[A-Z0-9]{2}", settings.text(name)):
+                raise InvalidConfig(f'{name}: must be a code of two characters, such as "01"')
+
+    def _secret(self, name: str, qualifier: str) -> tuple[str, str]:
+        """Return a credential's qualifier and value. An error never quotes the value."""
+        value, length_max = self._credential(self._settings.text(name)), 10 if self.is_x12 else 14
+        if not (0 < len(value) <= length_max and value.isascii() and value.isprintable()):
+            raise InvalidConfig(f"{name}: must have 1 to {length_max} printable ASCII characters")
+        return self._settings.optional_text(f"{name}_qualifier") or qualifier, value
 
     def _version(self, settings: Config) -> str:
         default = "005010" if self.is_x12 else "UNOC:3"
         version = settings.optional_text("version") or default
-        pattern = "[0-9]{6}[A-Z0-9]{0,6}" if self.is_x12 else f"({'|'.join(SYNTAX_CHARSETS)}):[1-4]"
+        pattern = X12_VERSION if self.is_x12 else f"({'|'.join(SYNTAX_CHARSETS)}):[1-4]"
         if not re.fullmatch(pattern, version):
             raise InvalidConfig(f'version: must look like "{default}", got {version}')
         return version
 
     async def open(self) -> None:
-        """Do nothing, because the transport process has its own connection."""
+        """Read the credentials. The transport process has its own connection."""
+        header = self.security
+        if self._settings.has("authorization"):
+            header["e1"], header["e2"] = self._secret("authorization", "03")
+        if self._settings.has("password") and self.is_x12:
+            header["e3"], header["e4"] = self._secret("password", "01")
+        elif self._settings.has("password"):
+            qualifier, password = self._secret("password", "")
+            header["e6"] = {"c1": password, "c2": qualifier}
 
     async def close(self) -> None:
         """Do nothing."""

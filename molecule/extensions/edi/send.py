@@ -1,11 +1,14 @@
 """The `edi.send` step: envelope messages and pass the interchange to the partner's transport."""
 
+import asyncio
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.extensions.edi.characters import check_characters
 from molecule.extensions.edi.ledger import Ledger, fingerprint
 from molecule.extensions.edi.outgoing import Outgoing
-from molecule.extensions.edi.partner import Partner
+from molecule.extensions.edi.partner import X12_VERSION, Partner
 from molecule.sdk import (
     CallContext,
     Config,
@@ -13,6 +16,7 @@ from molecule.sdk import (
     Effect,
     Example,
     Field,
+    InvalidConfig,
     Reply,
     Request,
     Spec,
@@ -27,6 +31,8 @@ _FUNCTIONAL_IDS: Final = {
     "837": "HC", "846": "IB", "850": "PO", "855": "PR", "856": "SH", "860": "PC", "940": "OW",
     "945": "SW", "990": "GF", "997": "FA", "999": "FA",
 }  # fmt: skip
+_GUIDE: Final = re.compile("[0-9]{6}X[0-9]{3}([AE][0-9])?")
+"""An X12 implementation guide, such as HIPAA's, whose ID must be in both ST03 and GS08."""
 _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "INV-1"}]}
 
 
@@ -44,6 +50,11 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
             "functional_id": Field.text(
                 "X12's `GS01`, which common transaction sets do not need, or EDIFACT's application "
                 "reference.",
+                required=False,
+            ),
+            "version": Field.text(
+                "X12's `GS08`. Default: the implementation guide in the messages' `ST03`, or else "
+                "the partner's `version`.",
                 required=False,
             ),
         },
@@ -70,6 +81,9 @@ class EdiSend:
     def __init__(self, config: Config) -> None:
         self._content = config.optional_template("content")
         self._functional_id = config.optional_text("functional_id")
+        self._version = config.optional_text("version")
+        if self._version and not re.fullmatch(X12_VERSION, self._version):
+            raise InvalidConfig(f'version: must look like "004010X092A1", got {self._version}')
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the messages, without any envelopes that they arrived in."""
@@ -89,6 +103,8 @@ class EdiSend:
         call.before_send()
         if "number" not in body:
             outgoing = self._outgoing(client, body["content"])
+            if client.checks_characters:
+                await asyncio.to_thread(check_characters, outgoing.messages, client)
             prepared = await ledger.prepare(outgoing, fingerprint(call.effect_key))
             return Reply(
                 next_request=Request(request.target, prepared),
@@ -111,6 +127,8 @@ class EdiSend:
             )
         messages = [{**each, "message": {**each["message"], control_at: None}} for each in messages]
         if not partner.is_x12:
+            if self._version:
+                raise data_error("version: applies only to X12; remove it", field="version")
             return Outgoing(kind, messages, {"e7": self._functional_id})
         functional_id = self._functional_id or _FUNCTIONAL_IDS.get(kind)
         if functional_id is None:
@@ -118,7 +136,19 @@ class EdiSend:
                 f"functional_id: set it to the GS01 code of transaction set {kind}",
                 field="functional_id",
             )
-        return Outgoing(kind, messages, group={"e1": functional_id})
+        version = self._group_version(messages) or partner.version
+        return Outgoing(kind, messages, group={"e1": functional_id, "e8": version})
+
+    def _group_version(self, messages: list[dict[str, Any]]) -> str | None:
+        references = (_first_component(each["message"].get("e3")) for each in messages)
+        versions = {*filter(_GUIDE.fullmatch, references), self._version or ""} - {""}
+        if len(versions) > 1:
+            raise data_error(
+                f"content: a group has one version, but message.e3 and `version` name "
+                f"{' and '.join(sorted(versions))}; send the messages of each version separately",
+                field="content",
+            )
+        return next(iter(versions), None)
 
 
 def _is_message(value: Any) -> bool:

@@ -36,6 +36,8 @@ class Envelope:
     segments: list[Segment] = field(default_factory=list)
     """The body of a message, or the TA1 segments of an interchange."""
     defects: dict[Defect, str] = field(default_factory=dict)
+    invalid_segments: dict[int, str] = field(default_factory=dict)
+    """The tags of a message's unreadable segments by position. Its header is at position 1."""
 
     @property
     def control_number(self) -> str:
@@ -109,7 +111,10 @@ class _TreeReader(EdiReader):
         self._advance()
         while self._raw is not None and self._tag(self._raw) not in self._envelope_tags:
             opened.count += 1
-            self._nest_segment(opened, self._parse_in(envelope, self._raw))
+            segment = self._parse_in(envelope, self._raw)
+            if not segment["tag"]:
+                envelope.invalid_segments[opened.count] = self._tag(self._raw)[:10]
+            self._nest_segment(opened, segment)
             self._advance()
         opened.count += 1
         return self._close(envelope, opened)

@@ -1,0 +1,102 @@
+"""EDI and AS2 against two independent programs: the validator pyx12 and the partner mock-edi."""
+
+import subprocess
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from tests.connectors import programs
+from tests.connectors.as2.stations import OPEN, station
+from tests.connectors.as2.test_exchange import until
+from tests.connectors.test_edi import Shop, isa
+
+pytestmark = [pytest.mark.server, pytest.mark.slow]
+
+_VALIDATE = """
+import logging, sys
+from pyx12 import params, x12n_document
+logging.basicConfig(level=logging.ERROR)
+sys.exit(not x12n_document.x12n_document(params.params(), sys.argv[1], None, None))
+"""
+
+
+def installed(name, program):
+    path = Path(__file__).parents[2] / ".servers" / name / "bin" / program
+    if not path.exists():
+        pytest.skip(f"{name} is not installed (./dev servers {name})")
+    return str(path)
+
+
+def assert_valid(text, folder):
+    (file := folder / "sent.edi").write_text(text)
+    command = [installed("pyx12", "python"), "-I", "-c", _VALIDATE, file]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (result.returncode, result.stderr) == (0, ""), text
+
+
+def segments(text):
+    return [
+        {"tag": tag} | {f"e{at}": element for at, element in enumerate(elements, 1)}
+        for tag, *elements in (segment.split("*") for segment in text.split("~"))
+    ]
+
+
+async def test_pyx12_accepts_an_enrollment_sent_to_a_partner_for_claims(tmp_path):
+    shop = Shop(version="005010X222A1", authorization="env:USER", password="env:WORD")
+    await shop.partner.open()
+    body = segments(
+        "BGN*00*1*20260301*1200****2~N1*P5*SHOP*FI*123456789~N1*IN*ACME*FI*987654321~"
+        "INS*Y*18*021*28*A***FT~REF*0F*7~NM1*IL*1*DOE*JO"
+    )
+    await shop.run("send", {"message": {"e1": "834", "e3": "005010X220A1"}, "segments": body})
+    assert_valid(shop.sent[0], tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("kind", "version", "code"), [("997", "004010X098A1", ""), ("999", "005010X222A1", "*19")]
+)
+async def test_pyx12_accepts_negative_acknowledgements(tmp_path, kind, version, code):
+    claim = f"ST*837*0001*{version}~bht*0019~NM1*\xff~SE*4*0001~"
+    group = f"GS*HC*ACME*SHOP*20260301*1200*5*X*{version}~{claim}GE*1*5~"
+    shop = Shop(acknowledge_with=kind)
+    content = isa(group * 2, groups=2).replace("*00501*", f"*{version[:5]}*")
+    await shop.run("receive", content.encode("latin-1"))
+    bad_segments, repeated_group = shop.sent
+    assert "K3*BHT*2**1~" in bad_segments
+    assert "K3*NM1*3**8~" in bad_segments
+    assert f"AK9*R*1*1*0{code}~" in repeated_group
+    assert_valid(bad_segments + repeated_group, tmp_path)
+
+
+@pytest.fixture
+async def mock_edi(tmp_path):
+    port = programs.free_port()
+    command = [installed("mock-edi", "mock-edi"), "--port", str(port), "--deliver-to", "127.0.0.1"]
+    program = programs.Program(command, tmp_path, port, programs.accepts)
+    try:
+        await program.start()
+        yield f"http://127.0.0.1:{port}"
+    finally:
+        await program.kill()
+
+
+async def test_mock_edi_answers_an_order_over_as2_and_accepts_the_acknowledgements(mock_edi):
+    names = {"local_id": "ACME", "partner_id": "MOCKEDI"}
+    plain = {"identity": None, "sign": "none", "encrypt": "none", "receipt": "unsigned", **OPEN}
+    shop = Shop(version="004010", tolerate=["wrong_usage"], **names)
+    order = segments("BEG*00*SA*4711**20260301~PO1*1*10*EA*12.50**VP*WIDGET-001~CTT*1")
+    async with (
+        station(base_url=f"{mock_edi}/as2", **names, **plain) as as2,
+        aiohttp.ClientSession(mock_edi, raise_for_status=True) as control,
+    ):
+        await control.patch("/_mock/partners/ACME", json={"as2_url": as2.url})
+        await shop.run("send", {"message": {"e1": "850"}, "segments": order})
+        await as2.send(shop.sent[0], content_type="application/edi-x12")
+        await until(lambda: len(as2.cluster.values()) == 4 or as2.warnings)
+        answers = await shop.run("receive", b"".join(as2.cluster.values()))
+        for number, acknowledgement in enumerate(shop.sent[1:]):
+            await as2.send(acknowledgement, str(number), content_type="application/edi-x12")
+        outstanding = await (await control.get("/_mock/unacknowledged")).json()
+    assert [each["message"]["e1"][0]["c1"] for each in answers] == ["855", "856", "810"]
+    assert (shop.errors, as2.warnings, outstanding) == ([], [], [])
