@@ -9,7 +9,7 @@ same event always has the same idempotency key.
 
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol
 
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
@@ -19,6 +19,8 @@ from molecule.model.naming.ids import DocumentId
 
 TRIGGER_PROPERTY = "trigger"
 """The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
+DefaultOrder = Literal["none", "key", "source"]
+"""Which events run one at a time by default: none, those of one key, or also a keyless source's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +36,8 @@ class Stamp:
     """The result of the trigger's `dedup` expression. If empty, the submission's own key is
     used.
     """
+    default_order: DefaultOrder = field(default="source", compare=False)
+    """How much of the source's order `with_default_order` keeps for this process."""
 
 
 class Stamper(Protocol):
@@ -177,6 +181,8 @@ class TriggerContext(Protocol):
     """The cluster time since which the trigger has been continuously enabled."""
     activated_at_ms: int
     """The cluster time at which this process version became active."""
+    duplicate_count: int = 0
+    """The number of events that were skipped as duplicates so far."""
 
     def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
@@ -219,11 +225,13 @@ class TriggerContext(Protocol):
     def report_warning(self, message: str) -> None:
         """Report a doubt about an event that was accepted, for the log and the trigger's status."""
 
-    def report_gap(self, message: str) -> None:
+    def report_gap(self, message: str, count: int = 1) -> None:
         """Report input that the source discarded before it was read, which raises an alert.
 
-        The message names the source and the extent, such as a range of offsets.
+        The message names the source and the extent, such as a range of offsets. `count` is the
+        number of lost messages, if it is known.
         """
+        del count
         self.report_warning(message)
 
     def report_duplicate(self, source: str) -> None:

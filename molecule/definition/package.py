@@ -24,6 +24,7 @@ from molecule.config import Limits
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import guard_steps, rate_limit_checks, volatile_checks
+from molecule.definition.process.default_order import default_order
 from molecule.definition.process.model import ProcessDefinition, TriggerNode
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER, ProcessIndex
@@ -196,6 +197,7 @@ def open_package(
             version,
             limits,
             definition.trigger.component,
+            default_order=default_order(definition),
         ),
     )
 

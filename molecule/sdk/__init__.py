@@ -93,6 +93,7 @@ from molecule.triggers.messages import (
     key_of,
     submit_each,
     to_dead_letters,
+    with_default_order,
     with_ordering_key,
 )
 from molecule.triggers.streams import FROM as FROM_FIELD
@@ -191,5 +192,6 @@ __all__ = [
     "to_json",
     "trigger",
     "unreachable",
+    "with_default_order",
     "with_ordering_key",
 ]

@@ -11,7 +11,7 @@ import asyncio
 import base64
 import hashlib
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
@@ -114,6 +114,10 @@ class Message:
     """
     problem: str = field(default="", kw_only=True)
     """The reason why the message could not be decoded, which makes it a dead letter."""
+    key: str = field(default="", kw_only=True)
+    """The key of the record that the message updates, for `with_default_order`."""
+    source: str = field(default="", kw_only=True)
+    """The ordered queue, topic or stream of the message, for `with_default_order`."""
 
 
 class Intake:
@@ -319,6 +323,33 @@ def with_ordering_key(stamp: Stamp, key: str) -> Stamp:
     return replace(stamp, concurrency_key=key)
 
 
+def with_default_order(stamp: Stamp, *, key: str = "", source: str = "") -> Stamp:
+    """Return `stamp` with the source's order, unless the process configures its own.
+
+    `key` identifies the record that the event updates. If there is none, `source` names the ordered
+    sequence, such as a stream, whose events then run one at a time if the process allows it.
+    """
+    if key and stamp.default_order != "none":
+        # The key is data that the process did not choose to show as a business key.
+        return with_ordering_key(stamp, hashlib.blake2b(key.encode(), digest_size=8).hexdigest())
+    return with_ordering_key(stamp, source) if stamp.default_order == "source" else stamp
+
+
+def binary_facts(*values: Any) -> dict[str, list[str]]:
+    """Return the fact `binary`, with each of a message's keys and headers that became base64."""
+    encoded = list(_base64_strings(values))
+    return {"binary": encoded} if encoded else {}
+
+
+def _base64_strings(values: Iterable[Any]) -> Iterator[str]:
+    for value in values:
+        if isinstance(value, bytes | bytearray):
+            if (text := header_to_json(value)).encode() != value:
+                yield text
+        elif isinstance(value, dict | list | tuple):
+            yield from _base64_strings(value.values() if isinstance(value, dict) else value)
+
+
 def header_facts(headers: Iterable[tuple[str, Any]]) -> dict[str, Any]:
     """Return `headers` with the last value of each name, and any `repeated_headers` with all."""
     values: dict[str, list[Any]] = {}
@@ -379,6 +410,7 @@ def _submission(
     kind = "dedup" if stamp.idempotency_key else "message"
     key = key_of(context, kind, name)
     stamp = with_ordering_key(stamp, message.ordering_key)
+    stamp = with_default_order(stamp, key=message.key, source=message.source)
     return TriggerSubmission(
         tuple(documents),
         key,

@@ -27,6 +27,7 @@ from molecule.triggers.messages import (
     FIELDS,
     Intake,
     Message,
+    binary_facts,
     header_to_json,
 )
 from molecule.triggers.streams import FROM, GROUP, group_of
@@ -61,9 +62,9 @@ _Entry = tuple[bytes, Sequence[bytes] | None]
             "partitioned": Field.choice(
                 "Ordering of executions: `stream` runs all executions from the stream "
                 "one at a time. To order by key, use the process's `concurrency.by` "
-                "option.",
+                "option. Default: the [source order](order.md#source-order).",
                 ("none", "stream"),
-                default="none",
+                required=False,
             ),
             **FIELDS,
         },
@@ -82,7 +83,9 @@ class RedisStream:
         self._field = config.text("field").encode()
         self._group = config.optional_text("group")
         self._start_id = "0" if config.text("from") == "beginning" else "$"
-        self._ordering_key = self._stream if config.text("partitioned") == "stream" else ""
+        partitioned = config.optional_text("partitioned")
+        self._source = "" if partitioned else self._stream
+        self._ordering_key = self._stream if partitioned == "stream" else ""
         self.overlap_hazard = "runs messages in order" if self._ordering_key else ""
         self._intake = Intake(config, "redis")
         self._batch_size = _BATCH_SIZE
@@ -101,6 +104,7 @@ class RedisStream:
         async with client.open_reader() as command:
             await self._ensure_group(command, group)
             await self._take_pending(context, command, group)
+            is_counted = await self._check_group(context, command, group, is_counted=False)
             while True:
                 entries = await self._read(command, group, ">")
                 if entries and await self._has_pending_before(command, group, entries[0][0]):
@@ -109,7 +113,7 @@ class RedisStream:
                 await self._take(
                     context, command, group, entries or await self._claim_abandoned(command, group)
                 )
-                await self._report_lag(context, command, group)
+                is_counted = await self._check_group(context, command, group, is_counted=is_counted)
                 await context.wait(0)
 
     async def _ensure_group(self, command: Reader, group: str) -> None:
@@ -186,16 +190,61 @@ class RedisStream:
             "stream": self._stream,
             "at": instants.format_utc(at_ms),
             "headers": _decode_fields(fields),
+            **binary_facts(fields),
         }
         name = f"{self._stream}/{entry_id}"
-        return Message(name, content, facts, self._ordering_key, came_at_ms=at_ms)
+        return Message(
+            name, content, facts, self._ordering_key, came_at_ms=at_ms, source=self._source
+        )
 
-    async def _report_lag(self, context: TriggerContext, command: Reader, group: str) -> None:
-        for pairs in await command("XINFO", "GROUPS", self._stream):
-            group_info = dict(zip(pairs[::2], pairs[1::2], strict=True))
-            # The lag is unavailable before Redis 7, and after entries were deleted.
-            if group_info[b"name"] == group.encode() and group_info.get(b"lag") is not None:
-                context.report_lag(group_info[b"lag"])
+    async def _check_group(
+        self, context: TriggerContext, command: Reader, group: str, *, is_counted: bool
+    ) -> bool:
+        """Report the group's lag, and the entries that were trimmed before it read them.
+
+        Returns the next `is_counted`: whether the group's read counter is known to be right. Some
+        versions of Redis lose its updates in a restart or failover.
+        """
+        groups = map(_as_dict, await command("XINFO", "GROUPS", self._stream))
+        info = next((each for each in groups if each[b"name"] == group.encode()), {})
+        if b"entries-read" not in info:  # Redis 7 added the counters.
+            return False
+        if info[b"lag"] is not None:
+            context.report_lag(info[b"lag"])
+        try:
+            return await self._check_gap(context, command, info, is_counted=is_counted)
+        except Exception as error:
+            if "no permissions" not in str(error):
+                raise
+            if not is_counted:
+                context.report_warning(f"trimmed entries cannot be detected: {error}")
+            return True
+
+    async def _check_gap(
+        self, context: TriggerContext, command: Reader, info: dict[bytes, Any], *, is_counted: bool
+    ) -> bool:
+        stream = _as_dict(await command("XINFO", "STREAM", self._stream))
+        last, read = info[b"last-delivered-id"], info[b"entries-read"]
+        is_at_end = _parse_id(last) >= _parse_id(stream[b"last-generated-id"])
+        unread = 0 if is_at_end else stream[b"length"]
+        if unread and _parse_id(last) >= _parse_id(stream[b"recorded-first-entry-id"]):
+            return is_counted
+        passed = stream[b"entries-added"] - unread
+        if read is not None and read < passed and (is_counted or not is_at_end):
+            context.report_gap(
+                f"the stream {self._stream} lost up to {passed - read} unread entries "
+                f"{'before' if is_at_end else 'after'} {last.decode()}, because it was trimmed",
+                passed - read,
+            )
+        if read != passed:
+            await command(
+                "XGROUP", "SETID", self._stream, info[b"name"], last, "ENTRIESREAD", passed
+            )
+        return True
+
+
+def _as_dict(pairs: Sequence[Any]) -> dict[bytes, Any]:
+    return dict(zip(pairs[::2], pairs[1::2], strict=True))
 
 
 def _now_s() -> float:

@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.cli.client.polling import poll_until
-from molecule.component.triggering import Trigger
+from molecule.component.triggering import Stamp, Trigger
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
+from molecule.expression.names import Names
 from tests.components.builders import REGISTRY
 from tests.components.trigger_fakes import Cluster, Context, Died
 from tests.connectors.programs import WITHIN_S
@@ -44,6 +45,17 @@ class CountingContext(Context):
 
 
 @dataclass
+class DedupStamper:
+    """Evaluates the trigger's `dedup` expression, as a deployed process does."""
+
+    trigger: Any
+
+    def stamp(self, documents: Any, *, now_ms: int) -> Stamp:
+        names = Names(trigger=documents[0].properties["trigger"])
+        return Stamp(idempotency_key=self.trigger.admit(documents[0], names))
+
+
+@dataclass
 class TriggerRun:
     """One run of a trigger."""
 
@@ -71,6 +83,8 @@ async def running_trigger(
 ) -> AsyncIterator[TriggerRun]:
     """Run a trigger in the background. Any error it raises is available from `task`."""
     context = CountingContext(cluster, client, rounds=-1)
+    if hasattr(trigger, "admit"):
+        context.stamper = DedupStamper(trigger)
     life = TriggerRun(context, asyncio.create_task(trigger.run(context)))
     try:
         yield life

@@ -98,11 +98,11 @@ def running() -> Iterator[Cluster]:
         library.rd_kafka_destroy(client)
 
 
-async def opened(server: str, **more: str) -> Kafka:
+async def opened(server: str, word: str = PASSWORD, **more: str) -> Kafka:
     """Return an open client for the broker."""
     fields = {"servers": f'["{server}"]', "tls": "off", **more}
     settings = "{" + ", ".join(f"{name}: {value}" for name, value in fields.items()) + "}"
-    made: Kafka = a_client("kafka", settings, {"env:WORD": PASSWORD})
+    made: Kafka = a_client("kafka", settings, {"env:WORD": word})
     await made.open()
     return made
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 import aio_pika
 import pytest
@@ -15,10 +15,12 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.connectors.amqp.connector import Amqp
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
+from molecule.sdk import testing as kit
 from tests.components.builders import Fence, a_client, let_pass, performed
 from tests.components.trigger_fakes import Cluster, Context
 from tests.connectors import rabbitmq_server, tcp_proxy
 from tests.connectors.amqp1 import clients as amqp1
+from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.programs import WITHIN_S, free_port
 from tests.connectors.rabbitmq_server import PASSWORD, Server
@@ -197,17 +199,6 @@ async def test_nothing_leaves_once_the_fence_is_down(client: Amqp, server: Serve
     with pytest.raises(StaleToken):
         await performed(client, publish(queue), {}, fence=Fence(down=True))
     assert await emptied(server, queue) == []
-
-
-async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
-    async with an_amqp(server, word="a-wrong-word") as client:
-        error = await refusal(client, publish("any"))
-        assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
-        assert "a-wrong-word" not in error.message
-        with pytest.raises(StepError, match="rejected the credentials"):
-            await run_until_crash(
-                a_trigger("amqp", connection="b", queue="q"), client, Cluster(), dies_at=9
-            )
 
 
 async def test_nothing_is_sent_to_a_broker_that_is_short_of_memory(
@@ -508,3 +499,39 @@ class TestAmqp1:
             line.cuts_answers = False
             await amqp1.publish(client, 3, queue=queue)
         assert [each.body for each in await emptied(server, queue)] == [b"1", b"2", b"3"]
+
+
+class TestConformance(BrokerConformance):
+    connectors = triggers = ("amqp",)
+    not_applicable: ClassVar = {"gap": "A consumer cannot learn that a message has expired."}
+
+    @pytest.fixture(autouse=True)
+    def _server(self, server):
+        self.server = server
+
+    @pytest_asyncio.fixture(loop_scope="module")
+    async def rejected(self, server):
+        async with an_amqp(server, WRONG_PASSWORD) as client:
+            yield client
+
+    async def route(self, name):
+        queue = await a_queue(self.server, f"rule-{name}")
+        return f"routing_key: {queue}", {"queue": queue}
+
+    async def round_trip(self, client, server):
+        (_, source), (target, _) = await self.route("original"), await self.route("copy")
+        headers = {
+            "id": bytearray(b"\xff"),
+            "text": kit.SAMPLE_TEXT,
+            "long": 2**53 + 1,
+            "table": {"list": [True, None, bytearray(b"\x80")]},
+        }
+        async with a_channel(server) as channel:
+            message = aio_pika.Message(kit.SAMPLE_BYTES, headers=headers)
+            await channel.default_exchange.publish(message, source["queue"])
+        await self.relay(client, source, target)
+        (copy,) = await emptied(server, "rule-copy")
+        yield kit.RoundTrip((kit.SAMPLE_BYTES, headers), (copy.body, copy.headers))
+
+    async def refusal(self, client):
+        yield kit.Refusal(self.send(client, "exchange: none, routing_key: a", 1), "no exchange")

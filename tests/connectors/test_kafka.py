@@ -14,8 +14,8 @@ from molecule.connectors.kafka.connector import Kafka
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, let_pass, performed
-from tests.connectors import certificates, kafka_auth_server, kafka_cluster, tcp_proxy
-from tests.connectors.kafka_cluster import PASSWORD, Cluster, opened
+from tests.connectors import certificates, kafka_cluster, tcp_proxy
+from tests.connectors.kafka_cluster import Cluster, opened
 from tests.connectors.programs import free_port
 
 pytestmark = [pytest.mark.xdist_group("kafka"), pytest.mark.asyncio(loop_scope="module")]
@@ -101,20 +101,6 @@ async def test_a_refusal_is_sorted_by_its_code_and_the_next_message_goes_on(
     cluster.refuse(code)
     assert await error_of(client) == expected
     assert (await performed(client, SEND, ROW)).values[0]["offset"] == 0
-
-
-async def test_a_rejected_credential_is_permanent() -> None:
-    async with kafka_auth_server.refusing() as port:
-        for mechanism in ("plain", "scram-sha-512"):
-            wrong = await opened(
-                f"127.0.0.1:{port}", user="me", password="env:WORD", mechanism=mechanism
-            )
-            with pytest.raises(StepError) as raised:
-                await performed(wrong, SEND, ROW)
-            await wrong.close()
-            assert raised.value.error_class is ErrorClass.PERMANENT
-            assert raised.value.error_code == "credential"
-            assert PASSWORD not in str(raised.value)
 
 
 async def test_a_certificate_is_checked_unless_tls_is_off(cluster: Cluster, tmp_path: Path) -> None:

@@ -9,10 +9,12 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.kafka.connector import Kafka
 from molecule.model.errors import StepError
+from molecule.sdk import testing as kit
 from molecule.triggers.brokers import kafka
 from tests.components.builders import performed
 from tests.components.trigger_fakes import Cluster as Accepted
-from tests.connectors import kafka_cluster
+from tests.connectors import kafka_auth_server, kafka_cluster
+from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.kafka_cluster import Cluster
 
@@ -53,7 +55,6 @@ async def test_published_messages_are_consumed_with_their_metadata(
     result = submission.documents[0].properties["trigger"]["message"]
     assert (result["topic"], result["key"]) == ("late", "UA")
     assert result["headers"] == {"message-id": "e/UA1"}
-    assert submission.stamp.concurrency_key == ""
     assert life.context.lags[-1] == 0
 
 
@@ -71,7 +72,9 @@ async def test_whenever_the_worker_dies_each_message_is_one_execution_in_order(
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
 
 
-@pytest.mark.parametrize(("partitioned", "keys"), [("key", {"UA", "AA"}), ("partition", None)])
+@pytest.mark.parametrize(
+    ("partitioned", "keys"), [("key", {"UA", "AA"}), ("partition", None), ("none", {""})]
+)
 async def test_order_is_kept_by_key_or_by_partition(
     client: Kafka, cluster: Cluster, partitioned: str, keys: set[str] | None
 ) -> None:
@@ -187,3 +190,46 @@ async def test_a_redelivered_invalid_message_is_one_dead_letter(client):
 
         await poll_until(has_second, what="the second dead letter", within_s=60)
     assert len(accepted.bad) == 2
+
+
+class TestConformance(BrokerConformance):
+    connectors = triggers = ("kafka",)
+
+    @pytest_asyncio.fixture(loop_scope="module", params=["plain", "scram-sha-512"])
+    async def rejected(self, request):
+        login = {"user": "me", "password": "env:WORD", "mechanism": request.param}
+        async with kafka_auth_server.refusing() as port:
+            client = await kafka_cluster.opened(f"127.0.0.1:{port}", WRONG_PASSWORD, **login)
+            yield client
+            await client.close()
+
+    async def route(self, name):
+        return "topic: late, key: UA", {"topics": "late"}
+
+    async def round_trip(self, client, cluster):
+        from confluent_kafka import Producer
+
+        cluster.make_topic("copy")
+        headers = [("a", b"\xff"), ("a", b"2"), ("b", None), ("c", kit.SAMPLE_TEXT.encode())]
+        originals = [(kit.SAMPLE_BYTES, key, headers) for key in (b"\0\x80", b"AIA=", None)]
+        producer = Producer({"bootstrap.servers": cluster.server})
+        for value, key, _ in originals:
+            producer.produce("late", value, key, partition=0, headers=headers)
+        assert await asyncio.to_thread(producer.flush, 60) == 0
+        target = "topic: copy, key: '${$trigger.message.key}'"
+        await self.relay(client, {"topics": "late"}, target, 3)
+        copies = await cluster.messages("copy")
+        yield kit.RoundTrip(originals, [(one.value, one.key, one.headers[:-1]) for one in copies])
+
+    async def refusal(self, client, cluster):
+        for code, reason in {10: "TOO_LARGE", 29: "AUTHORIZATION", 87: "INVALID_RECORD"}.items():
+            cluster.refuse(code)
+            yield kit.Refusal(publish(client, "UA1"), reason)
+
+    async def gap(self, client, cluster):
+        target, source = await self.route("gap")
+        await self.send(client, target, 0)
+        await self.read(client, source, 1)
+        for _ in range(8):  # The mock retains 5 MB, which is the last five of these.
+            await performed(client, self.step(target), "x" * 900_000)
+        yield kit.Gap(await self.read(client, source, 5), "offsets 1 to 3")

@@ -2,8 +2,10 @@
 
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
+from email import message_from_bytes, policy
+from email.message import EmailMessage
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 from unittest.mock import Mock
 
 import pytest
@@ -12,6 +14,7 @@ import pytest_asyncio
 from molecule.connectors.mail.connector import Mail
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
+from molecule.sdk import testing as kit
 from tests.components.builders import Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import mail_servers, programs
@@ -111,9 +114,7 @@ async def test_a_refused_recipient_or_message_is_delivered_to_no_recipient(
     assert post.taken == []
 
 
-async def test_a_wrong_password_or_certificate_fails_for_good(post: SmtpServer) -> None:
-    error = await refusal(post.settings(), word="wrong-word")
-    assert (error.error_class, error.error_code) == (PERMANENT, "credential")
+async def test_a_wrong_certificate_fails_for_good(post: SmtpServer) -> None:
     error = await refusal(post.settings(ca=str(post.files.other_ca)))
     assert (error.error_class, error.error_code) == (PERMANENT, "certificate")
     error = await refusal(post.settings(port=str(programs.free_port())))
@@ -230,3 +231,56 @@ async def test_a_server_that_was_killed_is_found_again(boxes: ImapServer) -> Non
         await boxes.program.start()
         async with running_trigger(trigger, client, Cluster()) as life:
             assert len(await life.taken(1)) == 1
+
+
+class TestConformance(kit.Conformance):
+    connectors = triggers = ("mail",)
+    not_applicable: ClassVar = {
+        "gap": "IMAP does not tell an expired email from one that a user removed."
+    }
+
+    async def read(self, boxes, folder, *mails, count=1, word=PASSWORD, **fields):
+        fill(boxes, folder, *mails)
+        trigger = a_trigger("mail", connection="post", folder=folder, **fields)
+        async with (
+            a_mail(boxes.settings(), word) as client,
+            running_trigger(trigger, client, Cluster()) as run,
+        ):
+            await run.taken(count)
+        return run.context
+
+    async def round_trip(self, boxes, post):
+        mail = EmailMessage(policy.SMTP)
+        mail["Subject"] = kit.SAMPLE_TEXT
+        mail.add_attachment(kit.SAMPLE_BYTES, "image", "png", filename=kit.SAMPLE_TEXT)
+        (value,) = (await self.read(boxes, "Original", mail.as_bytes())).cluster.values()
+        send = SEND.replace("Hello", "'${subject}', attachments: [{from: attachments}]")
+        async with a_mail(post.settings()) as client:
+            await performed(client, send, value | ANN)
+        copy = message_from_bytes(post.taken[0].content, policy=policy.default)
+        (file,) = copy.iter_attachments()
+        yield kit.RoundTrip(
+            (kit.SAMPLE_TEXT, kit.SAMPLE_TEXT, kit.SAMPLE_BYTES),
+            (copy["Subject"], file.get_filename(), file.get_content()),
+        )
+
+    async def refusal(self, post):
+        post.refusals[ANN["to"]] = "550 no such user"
+        async with a_mail(post.settings()) as client:
+            yield kit.Refusal(performed(client, SEND, ANN), "no such user")
+
+    async def duplicate(self, boxes):
+        mails = [b"Subject: 1\r\n\r\n"] * 2
+        yield kit.Duplicate(await self.read(boxes, "Duplicate", *mails, dedup="subject"))
+
+    async def order(self, boxes):
+        mails = [b"Subject: %d\r\n\r\n" % number for number in (1, 2)]
+        context = await self.read(boxes, "Ordered", *mails, count=2)
+        yield kit.Order(context.cluster, ["1", "2"], lambda mail: mail["subject"])
+
+    async def step_login(self, post):
+        async with a_mail(post.settings(), "wrong-word") as client:
+            yield kit.RejectedLogin(performed(client, SEND, ANN), password="wrong-word")
+
+    async def trigger_login(self, boxes):
+        yield kit.RejectedLogin(self.read(boxes, "Login", word="wrong-word"), password="wrong-word")

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from contextlib import asynccontextmanager, suppress
+from typing import ClassVar
 
 import hl7
 import pytest
@@ -311,3 +312,37 @@ async def test_medplum_server():
         assert reply["MSA"][0]["f3"] == [{"c1": "Zoë|&"}]
         with pytest.raises(StepError, match="answered AE: unknown ward"):
             await testing.run_operation(client, SEND, document("AE", "unknown ward"))
+
+
+class TestConformance(testing.Conformance):
+    connectors, triggers = ("mllp",), ("mllp.listen",)
+    not_applicable: ClassVar = {
+        "gap": "The sender keeps a message until it is acknowledged.",
+        "step_login": "MLLP has no passwords.",
+        "trigger_login": "MLLP has no passwords.",
+    }
+
+    async def read(self, *messages):
+        async with listening() as context:
+            await replies(context, *messages)
+        return context
+
+    async def round_trip(self):
+        message = adt(body=f"PID|1||9007199254740993||{testing.SAMPLE_TEXT}")
+        (value,) = (await self.read(message)).cluster.values()
+        async with receiver("AA") as (client, frames):
+            await testing.run_operation(client, SEND, value)
+        yield testing.RoundTrip([message.encode()], frames)
+
+    async def refusal(self):
+        async with receiver("CA", "AE|1|unknown patient") as (client, _):
+            yield testing.Refusal(send(client, "AL|AL"), "unknown patient")
+
+    async def duplicate(self):
+        yield testing.Duplicate(await self.read(adt(), adt()))
+
+    async def order(self):
+        context = await self.read(adt("1"), adt("2"))
+        yield testing.Order(
+            context.cluster, ["1", "2"], lambda value: value["MSH"][0]["f10"][0]["c1"]
+        )

@@ -15,9 +15,11 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.connectors.mqtt.connector import Mqtt
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
+from molecule.sdk import testing as kit
 from tests.components.builders import Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import mosquitto_server, tcp_proxy
+from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.mosquitto_server import PASSWORD, Server
 from tests.connectors.programs import free_port
@@ -118,16 +120,6 @@ async def test_a_publish_refused_by_the_broker_fails_permanently(client: Mqtt) -
 async def test_nothing_leaves_once_the_fence_is_down(client: Mqtt) -> None:
     with pytest.raises(StaleToken):
         await performed(client, publish("open/fenced"), {}, fence=Fence(down=True))
-
-
-async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
-    for version in ("5", "3.1.1"):
-        async with an_mqtt(server, word="a-wrong-word", version=f'"{version}"') as client:
-            error = await refusal(client, publish("open/any"))
-            assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
-            assert "a-wrong-word" not in error.message
-            with pytest.raises(StepError, match="rejected the credentials"):
-                await run_until_crash(listening("open/any"), client, Cluster(), dies_at=9)
 
 
 async def test_a_certificate_is_checked(server: Server) -> None:
@@ -253,3 +245,44 @@ async def test_a_silently_dropped_connection_is_replaced_after_one_timeout(serve
         await proxy.outlast_silence(performed(far, publish("open/dropped"), {"id": 2}))
         assert b'{"id":2}' in proxy.sent
         assert b'{"id":1}' not in proxy.sent
+
+
+class TestConformance(BrokerConformance):
+    connectors = triggers = ("mqtt",)
+
+    @pytest.fixture(autouse=True)
+    def _client(self, client):
+        self.client = client
+
+    @pytest_asyncio.fixture(loop_scope="module", params=["5", "3.1.1"])
+    async def rejected(self, server, request):
+        async with an_mqtt(server, WRONG_PASSWORD, version=f'"{request.param}"') as client:
+            yield client
+
+    async def route(self, name):
+        topic = f"open/rule/{name}"
+        await subscribed(self.client, topic)
+        return f"topic: {topic}", {"topics": topic, "client_id": topic}
+
+    async def round_trip(self, client):
+        (_, source), (target, copies) = await self.route("original"), await self.route("copy")
+        headers = [("a", kit.SAMPLE_TEXT), ("a", "007")]
+        async with client.open_session(client_id=copies["client_id"]) as other:
+            options = {"qos": 1, "retain": False, "properties": {"UserProperty": headers}}
+            await other.send(source["topics"], kit.SAMPLE_BYTES, **options)
+            await self.relay(client, source, target)
+            copy = await other.inbox.get()
+        yield kit.RoundTrip(
+            (kit.SAMPLE_BYTES, headers), (copy.payload, copy.properties.UserProperty[1:])
+        )
+
+    async def refusal(self, client):
+        yield kit.Refusal(self.send(client, "topic: closed/a", 1), "Not authorized")
+
+    async def gap(self, client):
+        target, source = await self.route("gap")
+        await self.send(client, target, 1)
+        cluster = (await self.read(client, source, 1)).cluster
+        await self.send(client, f"{target}, retain: true", 2)
+        context = await self.read(client, {**source, "client_id": "unknown"}, 2, cluster)
+        yield kit.Gap(context, "open/rule/gap since the trigger was last connected")

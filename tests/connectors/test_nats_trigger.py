@@ -10,9 +10,11 @@ from nats.js.api import AckPolicy, ConsumerConfig
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.nats.connector import Nats
 from molecule.model.errors import StepError
+from molecule.sdk import testing as kit
 from tests.components.builders import a_client, performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import nats_server
+from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.nats_server import PASSWORD, settings, streams
 from tests.connectors.programs import Program
@@ -177,3 +179,42 @@ async def test_a_message_with_a_header_of_the_protocols_own_is_taken_as_any_othe
         for submission in life.context.cluster.executions.values()
     ]
     assert result == ["late", "late", None]
+
+
+class TestConformance(BrokerConformance):
+    connectors = triggers = ("nats",)
+
+    @pytest_asyncio.fixture(loop_scope="module")
+    async def rejected(self, server):
+        client = a_client("nats", settings(server.port), {"env:WORD": WRONG_PASSWORD})
+        await client.open()
+        yield client
+        await client.close()
+
+    async def route(self, name):
+        return "subject: late.a", {"subject": "late.a"}
+
+    async def limit(self, server, **limits):
+        async with streams(server.port) as other:
+            await other.update_stream((await other.stream_info("LATE")).config, **limits)
+
+    async def round_trip(self, client, server):
+        headers = {"Name": kit.SAMPLE_TEXT, "Number": "007"}
+        async with streams(server.port) as other:
+            await other.publish("late.a", kit.SAMPLE_BYTES, headers=headers)
+            await self.relay(client, {"subject": "late.a"}, "subject: early.a")
+            copy = await (await other.subscribe("early.a")).next_msg(60)
+        del copy.headers["Nats-Msg-Id"]
+        yield kit.RoundTrip((kit.SAMPLE_BYTES, headers), (copy.data, copy.headers))
+
+    async def refusal(self, client, server):
+        await self.limit(server, max_msg_size=10)
+        yield kit.Refusal(publish(client, "UA1"), "message size exceeds maximum")
+
+    async def gap(self, client, server):
+        target, source = await self.route("gap")
+        await self.limit(server, max_msgs=2)
+        await self.send(client, target, 1, 2, 3)
+        assert (await self.read(client, source, 2)).gaps == [], "a new group has missed nothing"
+        await self.send(client, target, 4, 5, 6, 7, 8)
+        yield kit.Gap(await self.read(client, source, 2), "4 to 6")

@@ -108,16 +108,7 @@ async def test_the_fence_stops_the_entry(client: Redis, server: Program) -> None
     assert await entries(server, "late") == []
 
 
-async def test_a_rejected_credential_is_permanent_and_an_unreachable_server_is_definite(
-    server: Program,
-) -> None:
-    wrong = await opened(server.port, "another-word")
-    with pytest.raises(StepError) as raised:
-        await performed(wrong, ADD, ROW)
-    await wrong.close()
-    assert raised.value.error_class is ErrorClass.PERMANENT
-    assert raised.value.error_code == "credential"
-    assert "another-word" not in str(raised.value)
+async def test_an_unreachable_server_is_definite() -> None:
     nobody = await opened(free_port())
     assert await error_of(nobody) == (ErrorClass.TRANSIENT_DEFINITE, "unreachable")
     await nobody.close()

@@ -9,9 +9,11 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.redis.connector import Redis
 from molecule.model.errors import StepError
+from molecule.sdk import testing as kit
 from tests.components.builders import a_client, performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import redis_server
+from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.programs import Program
 from tests.connectors.redis_server import PASSWORD, execute, settings
@@ -163,3 +165,40 @@ async def test_a_server_crash_stops_the_trigger_and_a_restart_loses_nothing(
     await publish(client, "UA2")
     async with running_trigger(a_trigger("redis", **TAKE), client, cluster) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
+
+
+class TestConformance(BrokerConformance):
+    connectors = triggers = ("redis",)
+
+    @pytest_asyncio.fixture(loop_scope="module")
+    async def rejected(self, server):
+        client = a_client("redis", settings(server.port), {"env:WORD": WRONG_PASSWORD})
+        await client.open()
+        yield client
+        await client.close()
+
+    async def route(self, name):
+        return "stream: late", {"stream": "late"}
+
+    async def round_trip(self, client, server):
+        fields = {b"content": kit.SAMPLE_BYTES, b"id": b"\xff", kit.SAMPLE_TEXT.encode(): b"007"}
+        await execute(server, "XADD", "late", "*", *(x for pair in fields.items() for x in pair))
+        await self.relay(client, {"stream": "late"}, "stream: copy")
+        (copy,) = await redis_server.entries(server, "copy")
+        yield kit.RoundTrip(fields | {b"message-id": b"copy"}, copy)
+
+    async def refusal(self, client, server):
+        await execute(server, "SET", "late", "no stream")
+        yield kit.Refusal(publish(client, "UA1"), "wrong kind of value")
+
+    async def gap(self, client, server):
+        target, source = await self.route("gap")
+
+        async def read_trimmed(*values):
+            await self.send(client, target, *values)
+            await execute(server, "XTRIM", "late", "MAXLEN", 2)
+            return await self.read(client, source, 2)
+
+        assert (await read_trimmed(1, 2, 3)).gaps == [], "a new group has missed nothing"
+        yield kit.Gap(await read_trimmed(4, 5, 6, 7, 8), "3 unread entries")
+        assert (await read_trimmed(9, 10)).gaps == [], "only entries that were read are gone"

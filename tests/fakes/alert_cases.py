@@ -409,6 +409,12 @@ CASES: Final = (
         quiet=(Line("hub_link_up", "1x87 0x2 1x20"),),
     ),
     Case(
+        "SourceGap",
+        fires=(Line("trigger_gap_messages", "20x99", _ORDERS),),
+        quiet=(Line("trigger_gap_messages", "0x99", _ORDERS),),
+        labels=_ORDERS,
+    ),
+    Case(
         "ReplicationSlotBehind",
         fires=(Line("trigger_slot_lag_seconds", "1000x99", _ORDERS),),
         quiet=(Line("trigger_slot_lag_seconds", "30x99", _ORDERS),),

@@ -653,6 +653,20 @@ groups:
         again.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteEventsMissing.md'
+  - alert: SourceGap
+    expr: max without (instance, pod) (molecule_trigger_gap_messages) > 0
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: processes
+      product: molecule
+    annotations:
+      summary: The source of {{ $labels.process }} discarded input before its trigger read it.
+      first: Run `molecule process show {{ $labels.process }}` to see the extent, and have that input
+        sent again.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SourceGap.md'
   - alert: ReplicationSlotBehind
     expr: max without (instance, pod) (molecule_trigger_slot_lag_seconds) > 900
     for: 300s

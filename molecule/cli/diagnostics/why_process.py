@@ -60,6 +60,10 @@ def _findings(deployment: "DeploymentShape") -> Iterator[str]:
     if warning := deployment.get("trigger_last_warning"):
         warned_at = output.format_timestamp(deployment["trigger_last_warning_at_ms"])
         yield f"last warning, at {warned_at}: {warning}"
+    if (gap := deployment.get("trigger_last_gap")) and gap != warning:
+        yield f"last gap, at {output.format_timestamp(deployment['trigger_last_gap_at_ms'])}: {gap}"
+    if count := deployment.get("trigger_duplicates"):
+        yield f"duplicates skipped: {count}; the last was {deployment['trigger_last_duplicate']}"
 
 
 def _describe_actor(actor: str, reason: str) -> str:

@@ -9,6 +9,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.amqp.connector import Amqp, Route
 from molecule.connectors.support import brokers
+from molecule.connectors.support.forwarded_values import ForwardedValues
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -145,7 +146,7 @@ class AmqpPublish:
         body = request.body
         message = Message(
             body["content"],
-            headers={**call.trace, **body["headers"]},
+            headers={**call.trace, **_as_field_value(body["headers"])},
             message_id=brokers.short_id(call.effect_key, bytes_max=_SHORT_BYTES_MAX),
             priority=self._priority,
             expiration=self._expires_s,
@@ -160,16 +161,29 @@ class AmqpPublish:
         headers = self._headers.value(document, names)
         if not isinstance(headers, dict):
             raise data_error("headers: must be a map of names to values", field="headers")
+        forwarded = ForwardedValues(names)
+        copied = {name for name, value in headers.items() if forwarded.has_header(name, value)}
         for name, value in headers.items():
-            if not isinstance(value, str | int | float):
+            if name not in copied and not isinstance(value, str | int | float):
                 message = f"headers.{name}: must be a string, a number or a boolean"
                 raise data_error(message, field="headers")
             _check_short_string("headers", str(name))
         # AMQP integers are signed, and clients that use floats would round the large ones.
         return {
-            name: str(value) if isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX else value
+            name: str(value)
+            if name not in copied and isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX
+            else forwarded.restore(value)
             for name, value in headers.items()
         }
+
+
+def _as_field_value(value: Any) -> Any:
+    """Convert bytes to `bytearray`, the only binary type that the library encodes."""
+    if isinstance(value, dict):
+        return {name: _as_field_value(item) for name, item in value.items()}
+    if isinstance(value, list):
+        return [_as_field_value(item) for item in value]
+    return bytearray(value) if isinstance(value, bytes) else value
 
 
 def _check_short_string(field: str, text: str) -> str:

@@ -41,6 +41,11 @@ _STALE_IDENTITY: Final = frozenset({45, 47, 59})
 _RETRYABLE: Final = frozenset({5, 8, 14, 15, 16, 19, 89}) | _STALE_IDENTITY
 """The Kafka error codes which mean that nothing was stored and a retry may succeed."""
 _TOO_LARGE: Final = frozenset({10, 18})
+_NEWER_CODES: Final = {
+    87: "INVALID_RECORD (87): the broker rejected the message; a compacted topic requires a `key`",
+    89: "THROTTLING_QUOTA_EXCEEDED (89)",
+}
+"""Descriptions of the codes that the library does not know."""
 _UNKNOWN: Final = frozenset({-1, 3, 6, 7, 13, 20, 56})
 """The Kafka error codes after which the message may have been stored. They include 3 (unknown
 partition) and 6 (not the leader): a broker that loses leadership returns these for messages that it
@@ -56,7 +61,7 @@ class Message:
     value: bytes | None
     key: bytes | None = None
     partition: int | None = None
-    headers: Sequence[tuple[str, bytes]] = ()
+    headers: Sequence[tuple[str, bytes | None]] = ()
 
 
 @dataclass(slots=True)
@@ -237,4 +242,4 @@ def _describe_code(code: int) -> str:
     """Return the protocol's name for an error code."""
     from aiokafka.errors import for_code
 
-    return f"{for_code(code).message} ({code})"
+    return _NEWER_CODES.get(code) or f"{for_code(code).message} ({code})"

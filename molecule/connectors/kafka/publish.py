@@ -9,6 +9,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.kafka.connector import Kafka
 from molecule.connectors.kafka.producer import Message
 from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
+from molecule.connectors.support.forwarded_values import ForwardedValues, header_pairs
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -95,7 +96,8 @@ class KafkaPublish:
         """Build the request from the topic, key, partition, headers and body."""
         names = context.names
         topic = self._topic.text(document, names)
-        headers = self._headers.texts(document, names)
+        forwarded = ForwardedValues(names)
+        headers = forwarded.repeatable_headers(self._headers.value(document, names))
         if MESSAGE_ID in headers:
             raise data_error(
                 f"headers.{MESSAGE_ID}: is reserved for the effect key", field="headers"
@@ -103,11 +105,11 @@ class KafkaPublish:
         is_tombstone = self._tombstone is not None and self._tombstone.is_true(document, names)
         body = {
             "topic": topic,
-            "key": _encode_key(self._key.value(document, names)) if self._key else None,
+            "key": _encode_key(self._key.value(document, names), forwarded) if self._key else None,
             "partition": _partition_number(self._partition.value(document, names))
             if self._partition
             else None,
-            "headers": headers,
+            "headers": forwarded.restore(headers),
             "content": None if is_tombstone else self._content.write(document, names),
         }
         return Request(f"publish to {topic}", body)
@@ -121,14 +123,20 @@ class KafkaPublish:
             body["content"],
             body["key"],
             body["partition"],
-            tuple((name, value.encode()) for name, value in headers.items()),
+            tuple(
+                (name, value.encode() if isinstance(value, str) else value)
+                for name, value in header_pairs(headers)
+            ),
         )
         partition, offset = await client.publish(message, call)
         detail = f"{message.topic}/{partition}: {offset}"
         return Reply(({"topic": message.topic, "partition": partition, "offset": offset},), detail)
 
 
-def _encode_key(value: Any) -> bytes:
+def _encode_key(value: Any, forwarded: ForwardedValues) -> bytes | None:
+    if value is None and forwarded.is_keyless:
+        return None
+    value = forwarded.restore(value)
     if isinstance(value, bytes):
         return value
     if isinstance(value, bool) or not isinstance(value, str | int):

@@ -77,7 +77,19 @@ class _LimitedHeaderRegistry(HeaderRegistry):
         return super().__call__(name, value)
 
 
-_PARSE_POLICY: Final = policy.default.clone(header_factory=_LimitedHeaderRegistry())
+class _ParsedPart(EmailMessage):
+    def is_attachment(self) -> bool:
+        """Count an inline text file as an attachment, so that it is not taken for the body."""
+        if super().is_attachment():
+            return True
+        # Some senders name an HTML body in its content type, but give it no disposition.
+        is_file = self.get_content_type() == "text/plain" or "content-disposition" in self
+        return is_file and not self.is_multipart() and bool(self.get_filename())
+
+
+_PARSE_POLICY: Final = policy.default.clone(
+    header_factory=_LimitedHeaderRegistry(), message_factory=_ParsedPart
+)
 
 
 @dataclass(frozen=True, slots=True)

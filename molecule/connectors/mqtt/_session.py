@@ -94,6 +94,8 @@ class Session(aiomqtt.Client):
         the broker's unacknowledged message window and, at QoS 0, by dropping messages.
         """
         self._is_dropping = False
+        self.is_resumed = False
+        """Whether the broker still had the session of this client id."""
         self.count_max = _COUNT_MAX
         """The number of unacknowledged messages that the broker accepts."""
         self.bytes_max = _BYTES_MAX
@@ -179,6 +181,7 @@ class Session(aiomqtt.Client):
     def _on_connect(
         self, client: Any, userdata: Any, flags: Any, reason_code: Any, properties: Any = None
     ) -> None:
+        self.is_resumed = flags.session_present
         self.count_max = getattr(properties, "ReceiveMaximum", _COUNT_MAX)
         self.bytes_max = getattr(properties, "MaximumPacketSize", _BYTES_MAX)
         super()._on_connect(client, userdata, flags, reason_code, properties)

@@ -134,6 +134,11 @@ class Mqtt:
                 raise _connect_error(error) from None
             yield session
 
+    @property
+    def has_properties(self) -> bool:
+        """Whether the protocol version can carry user properties."""
+        return self._version == "5"
+
     async def publish(self, message: OutgoingMessage, call: CallContext) -> None:
         """Publish a message and wait for the broker's acknowledgement. Raises `StepError`."""
         sent = False

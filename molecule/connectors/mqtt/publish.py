@@ -9,6 +9,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.mqtt.connector import Mqtt, OutgoingMessage
 from molecule.connectors.support import brokers
+from molecule.connectors.support.forwarded_values import ForwardedValues, header_pairs
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -25,6 +26,9 @@ _TOPIC_BYTES_MAX: Final = 65_535
         fields={
             "topic": Field.template("Topic to publish to, without wildcards."),
             **brokers.CONTENT,
+            "headers": Field.template(
+                "User properties, as a map of names to strings (MQTT 5 only).", default={}
+            ),
             "qos": Field.choice(
                 "Quality of service: 1 is at least once; 2 is exactly once for QoS 2 "
                 "subscribers. Neither level prevents a duplicate message when the step "
@@ -77,6 +81,7 @@ class MqttPublish:
     def __init__(self, config: Config) -> None:
         self._topic = config.template("topic")
         self._content = brokers.Content(config)
+        self._headers = config.template("headers")
         self._qos = int(config.text("qos"))
         self._retain = config.boolean("retain")
         self._expires_s = (
@@ -90,16 +95,29 @@ class MqttPublish:
         if not is_name or len(topic.encode()) > _TOPIC_BYTES_MAX:
             raise data_error(f"topic: {topic[:100]!r} is not a valid topic name", field="topic")
         content = self._content.write(document, context.names)
-        body = {"topic": topic, "content": content, "content_type": self._content.media_type}
+        body: dict[str, Any] = {
+            "topic": topic,
+            "content": content,
+            "content_type": self._content.media_type,
+        }
+        forwarded = ForwardedValues(context.names)
+        if headers := forwarded.repeatable_headers(self._headers.value(document, context.names)):
+            body["headers"] = headers
+        if brokers.MESSAGE_ID in headers:
+            message = f"headers.{brokers.MESSAGE_ID}: is reserved for the effect key"
+            raise data_error(message, field="headers")
         return Request(f"publish to {topic}", body)
 
     async def perform(self, client: Mqtt, request: Request, call: CallContext) -> Reply:
         """Publish the message and wait for the broker's acknowledgement."""
         body = request.body
+        if "headers" in body and not client.has_properties:
+            raise data_error("headers: requires a connection with `version: 5`", field="headers")
         key = brokers.short_id(call.effect_key, bytes_max=_TOPIC_BYTES_MAX)
+        headers = {brokers.MESSAGE_ID: key, **call.trace, **body.get("headers", {})}
         properties: dict[str, Any] = {
             "ContentType": body["content_type"],
-            "UserProperty": [(brokers.MESSAGE_ID, key), *call.trace.items()],
+            "UserProperty": [(name, value or "") for name, value in header_pairs(headers)],
         }
         if self._expires_s is not None:
             properties["MessageExpiryInterval"] = self._expires_s

@@ -12,6 +12,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.redis.connector import Redis
 from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
+from molecule.connectors.support.forwarded_values import ForwardedValues
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -132,7 +133,8 @@ class RedisPublish:
             return Request(
                 f"publish to the channel {channel}", {"channel": channel, "content": content}
             )
-        headers = self._headers.texts(document, context.names)
+        forwarded = ForwardedValues(context.names)
+        headers = forwarded.restore(self._headers.texts(document, context.names))
         reserved = {self._field, MESSAGE_ID} & headers.keys()
         if reserved:
             name = min(reserved)

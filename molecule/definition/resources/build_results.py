@@ -10,7 +10,7 @@ from molecule.component.contract import Connector, Table
 from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
 from molecule.component.registry import Component
 from molecule.component.spec import FieldKind
-from molecule.component.triggering import TRIGGER_PROPERTY, Stamp
+from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.expression.expression import NOTHING, data_error
@@ -234,6 +234,7 @@ class ProcessStamper:
     limits: Limits
     trigger: Any = None
     """The trigger's component instance."""
+    default_order: DefaultOrder = "none"
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
         """Compute a submission's concurrency key, tracked values and idempotency key.
@@ -263,7 +264,7 @@ class ProcessStamper:
         _check_length("options.concurrency.by", key, "concurrency_key_length_max", limits)
         for name, text in texts.items():
             _check_length(f"options.track.{name}", text, "track_value_length_max", limits)
-        return Stamp(key, texts, idempotency_key)
+        return Stamp(key, texts, idempotency_key, self.default_order)
 
 
 def _check_length(field: str, text: str, limit: str, limits: Limits) -> None:

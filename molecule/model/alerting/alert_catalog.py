@@ -564,6 +564,15 @@ _TICKETS: Final = (
         "Find out whether {site} was restored or replaced, and send the lost documents again.",
     ),
     Alert(
+        "SourceGap",
+        "ticket",
+        "processes",
+        0,
+        Threshold("molecule_trigger_gap_messages", 0),
+        "The source of {process} discarded input before its trigger read it.",
+        "Run `molecule process show {process}` to see the extent, and have that input sent again.",
+    ),
+    Alert(
         "ReplicationSlotBehind",
         "ticket",
         "processes",

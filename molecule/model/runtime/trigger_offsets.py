@@ -15,6 +15,8 @@ from molecule.model.instants import milliseconds
 
 SCHEDULE: Final = "schedule"
 SQL_WATCH: Final = "sql.watch"
+GAP_ALERT_MS: Final = 24 * 3_600_000
+"""How long a gap at a trigger's source keeps its alert firing."""
 SQL_CDC: Final = "sql.cdc"
 SINGER_TAP: Final = "singer.tap"
 _GROUPS: Final = {SCHEDULE: "schedule", SQL_WATCH: "rows", SINGER_TAP: "tap"}

@@ -90,7 +90,7 @@ class TriggerAssignments:
     def record_health(self, worker: str, statuses: Iterable[w.TriggerStatus]) -> None:
         """Record the health that a worker reports for its triggers.
 
-        The last success and error are carried over, because a new worker does not know them.
+        The last success, error and gap are carried over, because a new worker does not know them.
         """
         for status in statuses:
             held = self._held.get((status.environment, status.process))
@@ -100,6 +100,9 @@ class TriggerAssignments:
             health.succeeded_at_ms = max(health.succeeded_at_ms, before.succeeded_at_ms)
             if not health.failed_at_ms:
                 health.failed_at_ms, health.error = before.failed_at_ms, before.error
+            if not health.gap_at_ms:
+                health.gap_at_ms, health.gap = before.gap_at_ms, before.gap
+                health.gap_messages = before.gap_messages
             held.health = health
 
     def heartbeat_entries(self) -> list[p.Heartbeat.HeldTrigger]:

@@ -98,6 +98,11 @@ def health_fields(
         "trigger_last_error_at_ms": health.failed_at_ms,
         "trigger_last_warning": health.warning,
         "trigger_last_warning_at_ms": health.warned_at_ms,
+        "trigger_last_gap": health.gap,
+        "trigger_last_gap_at_ms": health.gap_at_ms,
+        "trigger_duplicates": health.duplicates,
+        "trigger_last_duplicate": health.duplicate,
+        "trigger_last_duplicate_at_ms": health.duplicate_at_ms,
         "trigger_lag": health.lag if health.HasField("lag") else None,
     }
 
@@ -131,6 +136,7 @@ def trigger_metrics(
         health = reported if reported is not None else w.TriggerHealth()
         since_ms = health.lags_since_ms
         slot = state.groups.get(GroupId(trigger_offsets.slot_group(*name)))
+        is_gap_recent = now_ms - health.gap_at_ms <= trigger_offsets.GAP_ALERT_MS
         yield TriggerSample(
             process=deployment.process,
             state=trigger_state,
@@ -138,6 +144,7 @@ def trigger_metrics(
             lag=health.lag if health.HasField("lag") else None,
             lags_for_s=max(0, now_ms - since_ms) / 1000 if since_ms else 0.0,
             succeeded_s=health.succeeded_at_ms / 1000,
+            gap_messages=health.gap_messages if is_gap_recent else 0,
             slot_lag_s=_slot_lag_s(slot, health, now_ms=now_ms) if version.has_trigger else None,
         )
 

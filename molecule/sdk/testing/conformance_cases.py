@@ -138,11 +138,13 @@ class Order:
 class RejectedLogin:
     """A request or a trigger's `run`, not yet awaited, whose connection has a wrong password.
 
-    If the server counts failed logins, `logins` returns that count.
+    If the server counts failed logins, `logins` returns that count. The error must not quote
+    `password`.
     """
 
     attempt: Awaitable[Any]
     logins: Callable[[], int] | None = None
+    password: str = ""
 
     async def check(self) -> None:
         """Require the error that makes the worker back off, after at most one login."""
@@ -152,6 +154,8 @@ class RejectedLogin:
             isinstance(outcome, StepError) and outcome.is_login_rejected,
             f"a rejected login must raise a StepError with the code `credential`, not {outcome!r}",
         )
+        is_quoted = self.password and self.password in f"{outcome}{outcome.facts}"
+        require(not is_quoted, "the error quotes the password")
         logins = self.logins() - before if self.logins else 0
         require(logins <= 1, f"the wrong password was tried {logins} times")
 

@@ -255,13 +255,15 @@ class FakeTriggerContext(TriggerContext):
         """Append the message to `warnings`."""
         self.warnings.append(message)
 
-    def report_gap(self, message: str) -> None:
+    def report_gap(self, message: str, count: int = 1) -> None:
         """Append the message to `gaps`."""
+        del count
         self.gaps.append(message)
 
     def report_duplicate(self, source: str) -> None:
         """Append the source to `duplicates`."""
         self.duplicates.append(source)
+        self.duplicate_count += 1
 
     def report_fired(self, late_ms: int) -> None:
         """Append how late a scheduled execution was accepted to `fired_late_ms`."""

@@ -26,6 +26,7 @@ class TriggerSample:
     """The Unix time of the trigger's last success; 0 if there has been none."""
     slot_lag_s: float | None = None
     """How far the trigger is behind its replication slot's database; None without a slot."""
+    gap_messages: int = 0
 
 
 class TriggerMetrics:
@@ -64,6 +65,11 @@ class TriggerMetrics:
             "Time since the point up to which an sql.cdc trigger has read its replication slot, "
             "also while the trigger is paused or failing",
         )
+        self._gaps = gauge(
+            "gap_messages",
+            "Messages that a trigger's source discarded unread, until a day after the last gap. A "
+            "gap of unknown size counts as 1",
+        )
         self._succeeded = SnapshotGauge(
             "molecule_trigger_last_success_timestamp_seconds",
             "Time when a trigger last completed a poll or had a submission accepted; "
@@ -88,11 +94,13 @@ class TriggerMetrics:
         lag_durations: dict[tuple[str, ...], float] = {}
         succeeded: dict[tuple[str, ...], float] = {}
         slot_lags: dict[tuple[str, ...], float] = {}
+        gaps: dict[tuple[str, ...], float] = {}
         for trigger in triggers:
             name = (trigger.process,)
             state = (trigger.process, trigger.state)
             states[state] = states.get(state, 0) + 1
             failures[name] = max(trigger.failures, failures.get(name, 0))
+            gaps[name] = max(trigger.gap_messages, gaps.get(name, 0))
             if trigger.lag is not None:
                 lags[name] = max(trigger.lag, lags.get(name, 0))
                 lag_durations[name] = max(trigger.lags_for_s, lag_durations.get(name, 0.0))
@@ -102,6 +110,7 @@ class TriggerMetrics:
                 succeeded[name] = min(trigger.succeeded_s, succeeded.get(name, trigger.succeeded_s))
         self._states.replace(states)
         self._failures.replace(failures)
+        self._gaps.replace(gaps)
         self._lags.replace(lags)
         self._lag_durations.replace(lag_durations)
         self._slot_lags.replace(slot_lags)

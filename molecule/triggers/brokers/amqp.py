@@ -22,7 +22,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
 from molecule.triggers.brokers.shutdown import finish_on_shutdown
-from molecule.triggers.messages import Intake, Message, header_to_json
+from molecule.triggers.messages import Intake, Message, binary_facts, header_to_json
 
 if TYPE_CHECKING:
     from aio_pika.abc import (
@@ -203,6 +203,7 @@ def to_message(delivery: "AbstractIncomingMessage", *, queue: str, consumer_id: 
         "routing_key": routing_key,
         "redelivered": bool(delivery.redelivered),
         "headers": headers,
+        **binary_facts(headers),
         **{name: value for name, value in properties.items() if value is not None},
     }
     # Without a message id, two identical messages must be treated as distinct.
@@ -210,7 +211,12 @@ def to_message(delivery: "AbstractIncomingMessage", *, queue: str, consumer_id: 
     # The send time is known only if the publisher set it.
     came_at_ms = int(delivery.timestamp.timestamp() * 1000) if delivery.timestamp is not None else 0
     return Message(
-        name, delivery.body, header_to_json(facts), came_at_ms=came_at_ms, has_place=False
+        name,
+        delivery.body,
+        header_to_json(facts),
+        came_at_ms=came_at_ms,
+        has_place=False,
+        source=queue,
     )
 
 

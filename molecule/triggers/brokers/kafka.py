@@ -19,12 +19,14 @@ from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.triggers.brokers.kafka_gaps import GapDetector
 from molecule.triggers.messages import (
     ACROSS_FAILOVER,
     ERRORS,
     FIELDS,
     Intake,
     Message,
+    binary_facts,
     header_facts,
     header_to_json,
 )
@@ -59,9 +61,9 @@ days after the last commit, and a predecessor's delayed commit could move them b
             "partitioned": Field.choice(
                 "Ordering of executions: `key` runs executions with the same message key "
                 "one at a time, and `partition` runs executions from the same partition "
-                "one at a time.",
+                "one at a time. Default: the [source order](order.md#source-order).",
                 ("none", "key", "partition"),
-                default="none",
+                required=False,
             ),
             "tombstones": Field.choice(
                 "Handling of messages without a value, which delete their key from a compacted "
@@ -93,9 +95,11 @@ class KafkaTopics:
         self._topics = config.texts("topics")
         self._group = config.optional_text("group")
         self._starts_at_end = config.text("from") == "end"
-        self._partitioned = config.text("partitioned")
+        self._partitioned = config.optional_text("partitioned")
         self._skips_tombstones = config.text("tombstones") == "skip"
-        self.overlap_hazard = "" if self._partitioned == "none" else "runs messages in order"
+        self.overlap_hazard = (
+            "" if self._partitioned in (None, "none") else "runs messages in order"
+        )
         self._intake = Intake(config, "kafka")
         if not self._topics:
             raise InvalidConfig("topics: must list at least one topic")
@@ -115,28 +119,30 @@ class KafkaTopics:
                     async with asyncio.timeout(_COMMIT_S):
                         await _skip_to_the_end(consumer)
                 committed_s = _now_s()
+                gaps = GapDetector(context, consumer)
                 while partitions == await client.partitions(self._topics):
-                    await self._process_batch(context, consumer)
+                    await self._process_batch(context, consumer, gaps)
                     context.report_lag(await _lag(consumer))
                     if _now_s() - committed_s >= _RECOMMIT_INTERVAL_S:
                         await _commit(consumer)
                         committed_s = _now_s()
                     await context.wait(0)
 
-    async def _process_batch(self, context: TriggerContext, consumer: "AIOKafkaConsumer") -> None:
+    async def _process_batch(
+        self, context: TriggerContext, consumer: "AIOKafkaConsumer", gaps: GapDetector
+    ) -> None:
         batches = await consumer.getmany(timeout_ms=_WAIT_MS, max_records=_BATCH_SIZE)
+        async with asyncio.timeout(_COMMIT_S):
+            offsets = await gaps.check(batches)
         messages = [
             self._message(record)
             for records in batches.values()
             for record in records
             if record.value is not None or not self._skips_tombstones
         ]
-        if any(batches.values()):
+        if offsets:
             await self._intake.take(context, messages)
-            await _commit(
-                consumer,
-                {partition: records[-1].offset + 1 for partition, records in batches.items()},
-            )
+            await _commit(consumer, offsets)
 
     def _message(self, record: "ConsumerRecord") -> Message:
         # Known limit: a header name that is not UTF-8 stops consumption at that message.
@@ -150,8 +156,9 @@ class KafkaTopics:
             "tombstone": record.value is None,
             "at": instants.format_utc(at_ms),
             **header_facts(record.headers),
+            **binary_facts(record.key, record.headers),
         }
-        order = {"none": "", "key": key or "", "partition": partition}[self._partitioned]
+        order = {"key": key or "", "partition": partition}.get(self._partitioned or "", "")
         # Include the timestamp, because offsets restart in a recreated topic.
         name = f"{partition}/{record.offset}/{record.timestamp}"
         return Message(
@@ -161,6 +168,8 @@ class KafkaTopics:
             order,
             came_at_ms=at_ms,
             is_tombstone=record.value is None,
+            key="" if self._partitioned else key or "",
+            source="" if self._partitioned else partition,
         )
 
 

@@ -131,4 +131,4 @@ class MailTrigger:
 
     def _message(self, id_prefix: str, mail: FetchedMail) -> Message:
         facts = {"folder": self._folder, "size_bytes": mail.size_bytes, "is_cut": mail.is_truncated}
-        return Message(f"{id_prefix}/{mail.uid}", mail.content, facts)
+        return Message(f"{id_prefix}/{mail.uid}", mail.content, facts, source=self._folder)

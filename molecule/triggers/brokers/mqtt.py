@@ -95,6 +95,11 @@ class MqttMessages:
         progress = await context.group(group)
         eras = EraTracker(progress.through, is_reused=progress.name == _REUSED)
         async with client.open_session(client_id=client_id, count_max=self._prefetch) as session:
+            if progress.known and not session.is_resumed:
+                context.report_gap(
+                    f"the broker has no session for {client_id}, so the messages on "
+                    f"{', '.join(self._topics)} since the trigger was last connected are lost"
+                )
             refused = await session.subscribe_to(self._topics)
             if refused:
                 raise _transient_error(
@@ -162,7 +167,9 @@ def _message(client_id: str, eras: EraTracker, packet: "MQTTMessage") -> Message
     # A QoS 0 message has no packet id and is never redelivered.
     number = eras.message_id(packet) if packet.qos else None
     name = facts["headers"].get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
-    return Message(name, bytes(packet.payload), header_to_json(facts), has_place=False)
+    return Message(
+        name, bytes(packet.payload), header_to_json(facts), has_place=False, source=packet.topic
+    )
 
 
 def _transient_error(message: str, code: str) -> StepError:

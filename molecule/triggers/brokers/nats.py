@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from nats.aio.client import Client
     from nats.aio.msg import Msg
     from nats.js import JetStreamContext
-    from nats.js.api import ConsumerInfo, RawStreamMsg
+    from nats.js.api import ConsumerInfo, RawStreamMsg, StreamInfo
 
 _BATCH_SIZE: Final = 100
 _WAIT_S: Final = 2.0
@@ -52,9 +52,9 @@ _ACK_WAIT_S: Final = 30.0
             "from": FROM,
             "partitioned": Field.choice(
                 "Ordering of executions: `subject` runs executions with the same message "
-                "subject one at a time.",
+                "subject one at a time. Default: the [source order](order.md#source-order).",
                 ("none", "subject"),
-                default="none",
+                required=False,
             ),
             **FIELDS,
         },
@@ -73,7 +73,7 @@ class NatsStream:
         self._stream = config.optional_text("stream")
         self._group = config.optional_text("group")
         self._starts_at_end = config.text("from") == "end"
-        self._is_partitioned = config.text("partitioned") == "subject"
+        self._partitioned = config.optional_text("partitioned")
         self._intake = Intake(config, "nats")
 
     def admit(self, document: Document, names: Names) -> str:
@@ -92,10 +92,13 @@ class NatsStream:
             group = group_of(context, self._group)
             consumer = await self._ensure_consumer(streams, stream, group)
             delivered = await self._submit_unacknowledged(context, streams, consumer, id_prefix)
+            position = consumer.delivered.stream_seq if consumer.delivered else 0
             subscription = await streams.pull_subscribe_bind(group, stream)
             try:
                 while True:
                     batch = await self._fetch(connection, subscription)
+                    info = await streams.stream_info(stream)
+                    position = self._check_gap(context, info, position, batch)
                     delivered += len(batch)
                     if batch and batch[-1].metadata.sequence.consumer != delivered:
                         # A frozen or partitioned predecessor still had a fetch open on the server,
@@ -109,13 +112,31 @@ class NatsStream:
                     for message in batch:
                         await message.ack()
                     # Query the server, because a hung server looks the same as an idle stream.
-                    context.report_lag(
-                        (await streams.consumer_info(stream, group)).num_pending or 0
-                    )
+                    lag = (await streams.consumer_info(stream, group)).num_pending or 0
+                    context.report_lag(lag)
+                    if not batch and not lag:
+                        position = info.state.last_seq  # The rest has other subjects.
                     await context.wait(0)
             finally:
                 with contextlib.suppress(Exception):  # The connection may already be broken.
                     await subscription.unsubscribe()
+
+    def _check_gap(
+        self, context: TriggerContext, info: "StreamInfo", position: int, batch: Sequence["Msg"]
+    ) -> int:
+        """Report the removed messages after sequence number `position`, and return the new one."""
+        numbers = [message.metadata.sequence.stream for message in batch]
+        last = min([info.state.first_seq, *(each for each in numbers if each > position)]) - 1
+        is_whole = info.config.subjects == [self._subject]
+        # Other retention policies also remove the messages that other consumers have finished.
+        if last > position and (is_whole or info.config.retention == "limits"):
+            context.report_gap(
+                f"the stream {info.config.name} removed {last - position} messages before they "
+                f"were read: sequence numbers {position + 1} to {last}"
+                + ("" if is_whole else f", which may include subjects other than {self._subject}"),
+                last - position,
+            )
+        return max(position, last, *numbers)
 
     async def _ensure_consumer(
         self, streams: "JetStreamContext", stream: str, group: str
@@ -208,5 +229,10 @@ class NatsStream:
         facts = {"subject": subject, "headers": dict(headers)}
         at_ms = int(at.timestamp() * 1000) if isinstance(at, datetime) else 0
         return Message(
-            id_, content, facts, subject if self._is_partitioned else "", came_at_ms=at_ms
+            id_,
+            content,
+            facts,
+            subject if self._partitioned == "subject" else "",
+            came_at_ms=at_ms,
+            source="" if self._partitioned else subject,
         )

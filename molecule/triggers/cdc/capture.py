@@ -24,6 +24,7 @@ from molecule.component.triggering import (
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
+from molecule.model.instants import format_utc
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.trigger_offsets import SQL_CDC, slot_group
 from molecule.triggers.cdc import catalog, membership, polling, snapshot
@@ -73,6 +74,18 @@ class Capture:
 
     async def run(self) -> None:
         """Run until cancelled."""
+        try:
+            await self._capture()
+        except StepError as error:
+            if error.error_code == "slot_lost":
+                self._report_gap(error.message)
+            raise
+
+    def _report_gap(self, cause: str) -> None:
+        since = format_utc(self._position.current_at_ms)
+        self._context.report_gap(f"the changes since {since} cannot be read: {cause}")
+
+    async def _capture(self) -> None:
         tables = await self._start()
         await self._check_members()
         for table in tables:
@@ -153,11 +166,13 @@ class Capture:
         settings = self._settings
         oid = await catalog.publication_oid(session, settings.publication)
         if oid != self._position.publication_oid:
-            raise setup_error(
+            error = setup_error(
                 f"replication slot {settings.slot} was created for another publication, or "
                 f"{settings.publication} was recreated, so changes may be missing; {START_AGAIN}",
                 "publication",
             )
+            self._report_gap(error.message)
+            raise error
 
     async def _open_stream(self) -> ChangeReader | None:
         """Return the reader of the stream, or None if the slot must be polled instead."""

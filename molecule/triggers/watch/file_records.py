@@ -73,6 +73,8 @@ class FileProgress:
     group: str
     progress: GroupProgress
     opened_at_ms: int
+    arrival: str = ""
+    """A prefix for idempotency keys, which tells apart files with the same content."""
     through: int = 0
     rejected: int = 0
     bad: list[BadRecord] = field(default_factory=list)
@@ -92,7 +94,7 @@ class FileProgress:
     ) -> TriggerSubmission:
         """Build the submission of the file's part `name`, which is rerun if it failed earlier."""
         # The key is based on the content, so a renamed copy of the file is the same submission.
-        key = f"{self.group}/{name}"
+        key = f"{self.group}/{self.arrival}{name}"
         return TriggerSubmission(
             tuple(documents),
             key,

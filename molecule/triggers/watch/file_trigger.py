@@ -11,6 +11,7 @@ deleted (settled) only after the move.
 
 import asyncio
 import fnmatch
+import hashlib
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Executor
@@ -46,7 +47,12 @@ from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.scratch_files import spooled
-from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer, log_warnings
+from molecule.triggers.messages import (
+    PERMANENT_REJECTIONS,
+    TimeSlicer,
+    log_warnings,
+    with_default_order,
+)
 from molecule.triggers.watch.archiving import Archiver, MoveResult
 from molecule.triggers.watch.file_records import (
     EndOfFile,
@@ -88,6 +94,10 @@ _RUNS_AGAIN: Final = (
     "the file grew after it was read, and all its records run again; set `if_grown: new_records`, "
     f"{_ADVICE}"
 )
+_DUPLICATE: Final = (
+    "was not processed and moves to the `failed` folder, because it is a duplicate of an earlier "
+    "file; to process a file that restores earlier data, set `if_duplicate: run`"
+)
 _INCOMPLETE_RECORD: Final = (
     "the file grew after it was read, and its last record then was incomplete; that record runs "
     f"again in full; {_ADVICE}"
@@ -118,6 +128,14 @@ FIELDS: Final[Mapping[str, Field]] = {
         "default is `new_records` with `per: document`, and `all_records` with `per: event`.",
         ("new_records", "all_records"),
         required=False,
+    ),
+    "if_duplicate": Field.choice(
+        "Handling of a file with the same content as an earlier one within the `dedup_window`. "
+        "`run` processes it if its name or modification time differs. `skip` treats it as "
+        "completed. `set_aside` does that only if it repeats the latest file, and otherwise "
+        "moves it to the `failed` folder with a warning.",
+        ("set_aside", "skip", "run"),
+        default="set_aside",
     ),
     "every": Field.duration("Polling interval.", default="1s"),
     "order": Field.choice("Order in which files are processed.", ("name", "age"), default="name"),
@@ -150,6 +168,10 @@ class _Watch:
     """The names of the files whose read error was reported."""
     locked: set[str] = field(default_factory=set)
     """The digests of the finished files whose lock was reported."""
+    latest: str = ""
+    """The digest of the last file that was not a duplicate."""
+    set_aside: set[str] = field(default_factory=set)
+    """The digests of the duplicates in progress that may have been meant to undo a later file."""
 
 
 class FileTrigger(ABC):
@@ -169,6 +191,7 @@ class FileTrigger(ABC):
         self._per_document = config.text("per") == "document"
         default = "new_records" if self._per_document else "all_records"
         self._skips_submitted = (config.optional_text("if_grown") or default) == "new_records"
+        self._if_duplicate = config.text("if_duplicate")
         self._batch_size = config.limits.batch_size
         self._stable_ms = config.duration_ms("stable_for")
         self._every_s = config.duration_ms("every") / 1000
@@ -393,6 +416,7 @@ class FileTrigger(ABC):
         group = self._group(context, file.digest)
         progress = await context.group(group)
         if progress.closed and progress.accepted:
+            watch.latest = file.digest
             return True
         if progress.closed:
             # The group is closed but empty: a delayed command from an earlier run recreated it. If
@@ -401,7 +425,9 @@ class FileTrigger(ABC):
         skipped = await self._skip_submitted(watch, content)
         if self._per_document:
             progress = replace(progress, through=max(progress.through, skipped))
-        reading = FileProgress(self.name, content, group, progress, context.now_ms())
+        arrival = _arrival(file) if self._if_duplicate == "run" else ""
+        reading = FileProgress(self.name, content, group, progress, context.now_ms(), arrival)
+        duplicates_before = context.duplicate_count
         declared = self._declared(context.client)
         try:
             if self._per_document:
@@ -444,6 +470,11 @@ class FileTrigger(ABC):
                 None,
             )
             await context.submit((), reading.record(closed=True))
+        elif context.duplicate_count == duplicates_before or (await context.group(group)).accepted:
+            watch.latest = file.digest
+        elif self._if_duplicate == "set_aside" and file.digest != watch.latest:
+            watch.set_aside.add(file.digest)
+            context.report_warning(f"{file.display_name}: {_DUPLICATE}")
         return True
 
     async def _reject_file(self, context: TriggerContext, file: StableFile, reason: str) -> None:
@@ -503,6 +534,7 @@ class FileTrigger(ABC):
             await whole.report_bad_records(context)
             first = whole.first_documents
             if first and (stamp := self._stamp(context, reading, first, 0)):
+                stamp = with_default_order(stamp, source=self.name)
                 submissions.append(reading.submission(await whole.upload(context), "event", stamp))
         reading.through = 1
         reading.failed_before += await context.submit(submissions, reading.record(closed=True))
@@ -554,6 +586,7 @@ class FileTrigger(ABC):
         is_failed = (
             progress.failed
             or unreadable
+            or file.digest in watch.set_aside
             or file.digest in scanner.failed_before
             or (self._skips_submitted and any(earlier.failed for earlier in before_growth))
         )
@@ -563,6 +596,7 @@ class FileTrigger(ABC):
         if result is MoveResult.TOUCHED:
             return False
         scanner.failed_before.discard(file.digest)
+        watch.set_aside.discard(file.digest)
         if result is MoveResult.REPLACED:
             # The group is kept until it is known whether the new content has grown from this one.
             scanner.digests.pop(file.name, None)
@@ -588,6 +622,11 @@ async def _close(
     await context.submit(
         (), GroupRecord(group, progress.name, progress.through, True, rejected, bad_records)
     )
+
+
+def _arrival(file: StableFile) -> str:
+    identity = f"{file.display_name}/{file.version.modified_ns}"
+    return f"{hashlib.blake2b(identity.encode(), digest_size=8).hexdigest()}/"
 
 
 def _is_due(

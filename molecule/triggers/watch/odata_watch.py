@@ -23,7 +23,7 @@ from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import key_of, record_to_dead_letters
+from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
 from molecule.triggers.progress_store import ProgressStore
 from molecule.triggers.watch.polled_records import submit_records
 
@@ -96,6 +96,7 @@ class ODataWatch:
             raise InvalidConfig("timestamp and key_properties: set both or neither")
         if config.has("margin") and not timestamp:
             raise InvalidConfig("margin: requires timestamp")
+        self._keys = keys
         self._watched = encode_value([self._entity_set, options, timestamp, list(keys)]).decode()
         page_size = config.integer("page_size")
         types = urls.read_types(config)
@@ -122,7 +123,7 @@ class ODataWatch:
             except StepError as error:
                 if not _has_expired(error) or "link" not in position:
                     raise
-                context.report_warning(
+                context.report_gap(
                     f"the delta link of {self._entity_set} has expired; reading all entities "
                     "again, so deletions since the last poll are missed"
                 )
@@ -145,6 +146,9 @@ class ODataWatch:
         properties = {TRIGGER_PROPERTY: self._facts(change)}
         documents = (Document(DocumentId("0"), change.entity, properties=properties),)
         stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        # A delta response may identify a deletion and an update of one entity in different ways.
+        entity_key = "/".join(str(change.entity.get(name)) for name in self._keys)
+        stamp = with_default_order(stamp, key=entity_key, source=self._entity_set)
         key = key_of(context, "entity", encode_value([self._entity_set, change.identity]))
         return TriggerSubmission(documents, key, stamp, content=key, names_event=True)
 

@@ -37,7 +37,7 @@ from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig
 from molecule.model.instants import milliseconds
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import key_of, record_to_dead_letters
+from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
 from molecule.triggers.progress_store import ProgressStore
 from molecule.triggers.watch.polled_records import submit_records
 
@@ -178,6 +178,7 @@ class SalesforceWatch:
         properties = {TRIGGER_PROPERTY: self._facts(record)}
         documents = (Document(DocumentId("0"), record, properties=properties),)
         stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        stamp = with_default_order(stamp, key=record["Id"])
         key = key_of(context, "record", encode_value(record))
         return TriggerSubmission(documents, key, stamp, content=key, names_event=True)
 

@@ -23,7 +23,7 @@ from molecule.connectors.sql.dialects.base import check_column_name, check_table
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import key_of, record_to_dead_letters
+from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
 from molecule.triggers.progress_store import ProgressStore
 from molecule.triggers.watch.polled_records import submit_records
 from molecule.triggers.watch.row_sources import (
@@ -191,6 +191,9 @@ class SqlWatch:
     ) -> TriggerSubmission:
         documents = self._documents(rows)
         stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        # The key of a change table numbers the changes, and does not identify the changed record.
+        row_key = str(rows[0].key) if self._watermark and not self._per_batch else ""
+        stamp = with_default_order(stamp, key=row_key, source=self._table)
         parts = [self._table.encode(), *(row.name for row in rows)]
         if rewinds:
             # After a rewind, use new keys; under the old ones the rows would count as submitted.

@@ -175,7 +175,10 @@ class RequestSender:
         guard = SendGuard(self._check, permit, intent_until_us=self._intent_until_us(item))
         result: Reply | Failure
         reading = self._start_reading(item, opened)
+        backoff = opened.login_backoff(item.step.connections)
         try:
+            if backoff is not None:
+                await backoff.admit()
             write = await self._long_lists.prepare(item, item.write) if item.write else None
             client = self._internal_clients.client(item.step) or await opened.client_of(item.step)
         except StepError as error:
@@ -235,6 +238,8 @@ class RequestSender:
                     reading.builder.close()
         spent_us = (time.perf_counter_ns() - began) // 1_000
         self._running_steps.end(item.call)
+        if backoff is not None:
+            backoff.record(result if isinstance(result, Failure) else None)
         if isinstance(result, Failure):
             if item.step.effect is Effect.ONCE and not retries.is_certainly_not_done(
                 result, sent=guard.sent

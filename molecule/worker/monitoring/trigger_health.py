@@ -6,6 +6,7 @@ The module is pure. The data is shown to operators and affects no decision.
 from collections.abc import Callable
 
 from molecule.engine.protocol.failures import escape_invalid
+from molecule.model.runtime.trigger_offsets import GAP_ALERT_MS
 from molecule.wire.v1 import worker_pb2 as w
 
 
@@ -44,6 +45,21 @@ class TriggerHealthTracker:
     def record_warning(self, message: str, *, now_ms: int) -> None:
         """Record a warning, which does not count as a failure."""
         self._health.warning, self._health.warned_at_ms = self._sanitize(message), now_ms
+
+    def record_gap(self, message: str, count: int, *, now_ms: int) -> None:
+        """Record lost input. A trigger that restarts may report the same gap again."""
+        health, gap = self._health, self._sanitize(message)
+        if now_ms - health.gap_at_ms > GAP_ALERT_MS:
+            health.gap_messages = count
+        elif gap != health.gap:
+            health.gap_messages += count
+        health.gap, health.gap_at_ms = gap, now_ms
+        self.record_warning(message, now_ms=now_ms)
+
+    def record_duplicates(self, last: str, count: int, *, now_ms: int) -> None:
+        """Count events that were skipped as duplicates, and describe the last one."""
+        self._health.duplicates += count
+        self._health.duplicate, self._health.duplicate_at_ms = self._sanitize(last), now_ms
 
     def _sanitize(self, message: str) -> str:
         return self._redact(escape_invalid(message))[: self._error_length_max]

@@ -8,10 +8,12 @@ Invariant: an execution uses the environment settings that were current when it 
 import asyncio
 import hashlib
 from collections import OrderedDict
-from collections.abc import Iterator
+from collections.abc import Iterator, MutableMapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Final
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -25,12 +27,13 @@ from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Connection, RunnableProcess
 from molecule.engine.protocol.failures import Failure
 from molecule.model.alerting.notification_routes import Route
-from molecule.model.errors import NotFound
+from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.naming import credential_references
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 from molecule.worker.runtime import library_loader
 from molecule.worker.security import quoted_secrets
 from molecule.worker.security.credential_store import Credentials
+from molecule.worker.security.login_backoff import LoginBackoff
 from molecule.worker.security.outbound_check import RecentChecks
 from molecule.worker.security.redaction import Redactor
 
@@ -55,6 +58,10 @@ class OpenedProcess:
     """The cluster credentials and Vault secrets that its connections need."""
     versions: tuple[int, ...] = ()
     """The version of each of them when the process was opened."""
+    settings_digest: str = ""
+    shared_backoffs: MutableMapping[object, LoginBackoff] = field(default_factory=dict)
+    """The back-offs of all processes, which share the accounts behind their connections."""
+    _backoffs: dict[tuple[str, ...], LoginBackoff | None] = field(default_factory=dict)
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
     _checks: RecentChecks = field(default_factory=RecentChecks)
@@ -96,6 +103,23 @@ class OpenedProcess:
         """Return the connection's gate policy, or `NO_GATE` if there is no such connection."""
         definition = self.process.connections.get(connection) if connection else None
         return definition.gate if definition is not None else NO_GATE
+
+    def login_backoff(self, connections: tuple[str, ...]) -> LoginBackoff | None:
+        """Return the back-off of a step's or trigger's connections, if they have credentials."""
+        if connections not in self._backoffs:
+            self._backoffs[connections] = self._shared_backoff(connections)
+        return self._backoffs[connections]
+
+    def _shared_backoff(self, connections: tuple[str, ...]) -> LoginBackoff | None:
+        known = self.process.connections
+        used = [each for name in connections if name in known for each in known[name].credentials]
+        if not used:
+            return None
+        versions = dict(zip(self.credential_names, self.versions, strict=True))
+        local = [reference for reference in used if reference not in versions]
+        key = (self.settings_digest, connections, tuple(map(versions.get, used)))
+        backoff = LoginBackoff(partial(_local_fingerprint, self.credentials, local))
+        return self.shared_backoffs.setdefault(key, backoff)
 
     async def client(self, connection: str | None) -> Any:
         """Return the connection's shared client, opening it on first use.
@@ -145,6 +169,13 @@ class OpenedProcess:
                 raise outcome
 
 
+def _local_fingerprint(credentials: Credentials, references: list[str]) -> int | None:
+    try:
+        return hash(tuple(map(credentials.on_node.value, references)))
+    except MoleculeError:
+        return None
+
+
 async def _close(client: Connector) -> None:
     """Close a client with a timeout, since some libraries wait for a server that is gone."""
     async with asyncio.timeout(_CLOSE_S):
@@ -166,6 +197,7 @@ class ProcessCache:
         self._contents: OrderedDict[str, bytes] = OrderedDict()
         self._opened: OrderedDict[tuple[str, str], OpenedProcess] = OrderedDict()
         self._evicted: list[OpenedProcess] = []
+        self._backoffs: MutableMapping[object, LoginBackoff] = WeakValueDictionary()
 
     def put(self, name: str, content: bytes) -> None:
         """Store a package, or an environment's settings or credentials; the newest wins."""
@@ -190,7 +222,9 @@ class ProcessCache:
             process = packages.open_package(content, settings, self._registry, self._limits)
             names = _credential_names(process)
             versions = self.credentials.versions(environment, names)
-            opened = self._opened[key] = OpenedProcess(process, self.credentials, names, versions)
+            opened = self._opened[key] = OpenedProcess(
+                process, self.credentials, names, versions, key[1], self._backoffs
+            )
             while len(self._opened) > _OPENED_MAX:
                 self._evict(self._opened.popitem(last=False)[1])
         elif opened.credential_names:
@@ -198,7 +232,12 @@ class ProcessCache:
             if versions != opened.versions:
                 self._evict(opened)
                 opened = OpenedProcess(
-                    opened.process, self.credentials, opened.credential_names, versions
+                    opened.process,
+                    self.credentials,
+                    opened.credential_names,
+                    versions,
+                    key[1],
+                    self._backoffs,
                 )
                 self._opened[key] = opened
         self._opened.move_to_end(key)

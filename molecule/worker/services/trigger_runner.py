@@ -27,11 +27,18 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.engine.protocol.failures import escape_invalid
+from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.encoding import lossless_json, payload, queue_items, trace_context
-from molecule.model.errors import LimitExceeded, MoleculeError, Overlap, Overloaded, StorageFull
+from molecule.model.errors import (
+    LimitExceeded,
+    MoleculeError,
+    Overlap,
+    Overloaded,
+    StepError,
+    StorageFull,
+)
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
@@ -115,10 +122,18 @@ class TriggerRunner(TriggerContext):
     async def _run_once(self) -> None:
         with self._packages.using(self._order.version, self._order.environment) as opened:
             node = opened.process.definition.trigger
-            self.client = await opened.client(node.connection)
+            backoff = opened.login_backoff((node.connection,) if node.connection else ())
+            if backoff is not None:
+                backoff.check()
             self.stamper = opened.process.stamper
             self.tables = opened.process.tables
-            await node.component.run(self)
+            try:
+                self.client = await opened.client(node.connection)
+                await node.component.run(self)
+            except StepError as error:
+                if backoff is not None:
+                    backoff.record(from_error(error))
+                raise
 
     async def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
@@ -184,6 +199,7 @@ class TriggerRunner(TriggerContext):
                 await self._submit_message(part, group), passing=_CAPACITY_CODES
             )
             if answer.done:
+                self._report_repeated_keys(part, answer.outcomes)
                 outcomes += [one for one in answer.outcomes if one.code not in _CAPACITY_CODES]
                 full = [one.code in _CAPACITY_CODES for one in answer.outcomes]
                 if not any(full):
@@ -195,6 +211,25 @@ class TriggerRunner(TriggerContext):
                     group = _without_reported(group, accepted)
                 part = [one for one, is_full in zip(part, full, strict=False) if is_full]
             await asyncio.sleep(_PAUSE_S)
+
+    def _report_repeated_keys(
+        self, part: Sequence[_EncodedSubmission], outcomes: Sequence[w.WordOutcome]
+    ) -> None:
+        # Only the outcome of a repeated key has an answer: the state of the earlier execution.
+        repeated = [
+            (one.submission, outcome.execution)
+            for one, outcome in zip(part, outcomes, strict=False)
+            if outcome.applied and outcome.answer
+        ]
+        if repeated:
+            submission, execution = repeated[-1]
+            last = f"{_describe_event(submission)}, which repeats execution {execution}"
+            self._record_duplicates(last, len(repeated))
+
+    def _record_duplicates(self, last: str, count: int) -> None:
+        _log.info("duplicates_skipped", count=count, reason=last)
+        self.duplicate_count += count
+        self.health.record_duplicates(last, count, now_ms=self.now_ms())
 
     async def _submit_message(
         self, part: Sequence[_EncodedSubmission], group: GroupRecord | None
@@ -297,6 +332,15 @@ class TriggerRunner(TriggerContext):
         """Log a doubt about an accepted event, and show it with the trigger's status."""
         _log.warning("input_may_be_misread", reason=message)
         self.health.record_warning(message, now_ms=self.now_ms())
+
+    def report_gap(self, message: str, count: int = 1) -> None:
+        """Log lost input, show it with the trigger's status, and raise the `SourceGap` alert."""
+        _log.error("source_gap", count=count, reason=message)
+        self.health.record_gap(message, count, now_ms=self.now_ms())
+
+    def report_duplicate(self, source: str) -> None:
+        """Log skipped input, and count it in the trigger's status."""
+        self._record_duplicates(source, 1)
 
     def report_fired(self, late_ms: int) -> None:
         """Report that a scheduled execution was accepted, and how late."""
@@ -414,6 +458,18 @@ class TriggerRunner(TriggerContext):
 _PERMANENT_CODES: Final = frozenset(
     {"stale_token", "invalid_input", "limit_exceeded", "forbidden", "key_conflict", "not_found"}
 )
+
+
+def _describe_event(submission: TriggerSubmission) -> str:
+    """Name the file or message of a submission, without quoting its data."""
+    documents = submission.documents
+    match documents[0].properties.get(TRIGGER_PROPERTY) if documents else None:
+        case {"file": name}:
+            return f"the file {name}"
+        case {"message": {"id": name}}:
+            return f"the message {name}"
+        case _:
+            return "an event"
 
 
 def _group_up_to(group: GroupRecord | None, through: int) -> GroupRecord | None:

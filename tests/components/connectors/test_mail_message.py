@@ -215,3 +215,16 @@ def test_a_mail_to_very_many_people_is_read() -> None:
     assert found[0] == {"name": "Miller, Ann (Gate 0)", "address": "ann.miller.0@example.com"}
     assert found[-2] == {"name": "Müller, Jörg", "address": "joerg@example.com"}
     assert found[-1] == {"name": "Zoë", "address": "zoë@example.com"}
+
+
+@pytest.mark.parametrize("body", [b"", b"--z\nContent-Type: text/html\n\n<p>hi\n"])
+@pytest.mark.parametrize(
+    "name", [b"; name=p.csv", b"\nContent-Disposition: inline; filename=p.csv"]
+)
+def test_a_named_inline_text_is_an_attachment(body: bytes, name: bytes) -> None:
+    file = b"--z\nContent-Type: text/plain%b\n\nid,v\n--z--\n" % name
+    mail = parse(b"Content-Type: multipart/mixed; boundary=z\n\n" + body + file)
+    assert (mail["text"], mail["html"]) == (None, "<p>hi" if body else None)
+    assert mail["attachments"] == [
+        {"name": "p.csv", "media_type": "text/plain", "content": b"id,v"}
+    ]

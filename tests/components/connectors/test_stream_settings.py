@@ -7,6 +7,7 @@ from aiokafka.structs import ConsumerRecord, TopicPartition
 
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.triggers.brokers.kafka_gaps import GapDetector
 from tests.components.builders import a_client, a_context, a_document, a_step
 from tests.components.faults import faults_of
 from tests.components.trigger_fakes import Cluster, Context
@@ -99,10 +100,17 @@ async def test_a_message_of_kafka_from_before_they_had_times_is_taken() -> None:
             old = ConsumerRecord("late", 0, 7, no_time, no_time, None, b"1", None, 0, 1, ())
             return {place: [old]}
 
+        def assignment(self) -> set[TopicPartition]:
+            return {place}
+
+        async def committed(self, _: TopicPartition) -> int:
+            return 7
+
         async def commit(self, offsets: object) -> None:
             assert offsets == {place: 8}
 
     cluster = Cluster()
     trigger: Any = a_trigger("kafka", connection="k", topics="late")
-    await trigger._process_batch(Context(cluster, None), Consumer())
+    context, consumer = Context(cluster, None), Consumer()
+    await trigger._process_batch(context, consumer, GapDetector(context, consumer))
     assert cluster.values() == [1]

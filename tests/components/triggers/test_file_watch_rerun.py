@@ -45,3 +45,22 @@ async def test_warnings_of_the_reader_are_reported_with_the_file_name(
     with suppress(Idle):
         await a_trigger(per=per).run(context)
     assert context.warnings == ["flights-1.csv: set layout.delimiter"]
+
+
+@pytest.mark.parametrize("per", ["document", "event"])
+@pytest.mark.parametrize(
+    ("fields", "prices", "folder"),
+    [
+        ({}, "94", "failed"),
+        ({"if_duplicate": "skip"}, "94", "done"),
+        ({"if_duplicate": "run"}, "949", "done"),
+    ],
+)
+async def test_a_file_that_restores_earlier_content(tmp_path, per, fields, prices, folder):
+    for number, price in enumerate("949"):
+        (tmp_path / f"flights-{number}.csv").write_text(f"sku,price\nA,{price}\n")
+    context = await live(tmp_path, Cluster(finished=True), a_trigger(per=per, **fields))
+    assert [row["price"] for row in context.cluster.values()] == list(prices)
+    assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
+    assert context.duplicate_count == 3 - len(prices)
+    assert ("flights-2.csv: was not processed" in str(context.warnings)) == (folder == "failed")

@@ -107,7 +107,22 @@ function Details({ trigger }: { trigger: Trigger }) {
           </small>
         </div>
       )}
-      {warning && (
+      {trigger.last_gap && (
+        <div>
+          <small data-tone="danger">
+            Gap <Time ms={trigger.last_gap_at_ms} />: {trigger.last_gap}
+          </small>
+        </div>
+      )}
+      {!!trigger.duplicates && (
+        <div>
+          <small>
+            Skipped {plural(trigger.duplicates, "duplicate")}, last{" "}
+            <Time ms={trigger.last_duplicate_at_ms} />: {trigger.last_duplicate}
+          </small>
+        </div>
+      )}
+      {warning && warning !== trigger.last_gap && (
         <small data-tone="warning">
           Warning <Time ms={trigger.last_warning_at_ms} />: {warning}
         </small>

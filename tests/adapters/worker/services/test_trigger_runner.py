@@ -158,7 +158,20 @@ async def test_submit_returns_the_duplicates_that_failed_or_were_cancelled() -> 
         w.WordOutcome(applied=True, execution=at, answer=state) for at, state in states.items()
     ]
     heard = Heard(w.CallAnswer(done=True, outcomes=result))
-    assert await a_trigger(heard).submit(submissions(5)) == ["e2", "e5"]
+    trigger = a_trigger(heard)
+    assert await trigger.submit(submissions(5)) == ["e2", "e5"]
+    health = trigger.health.snapshot()
+    assert (health.duplicates, health.duplicate) == (4, "an event, which repeats execution e5")
+
+
+def test_gaps_add_up_and_outlast_a_later_warning() -> None:
+    trigger = a_trigger(Heard())
+    for gap in ("offsets 1 to 5", "offsets 11 to 15", "offsets 11 to 15"):
+        trigger.report_gap(gap, 5)
+    assert trigger.health.snapshot().warning == "offsets 11 to 15"
+    trigger.report_warning("another")
+    health = trigger.health.snapshot()
+    assert (health.gap, health.gap_messages) == ("offsets 11 to 15", 10)
 
 
 def outcomes(*codes: str) -> w.CallAnswer:

@@ -45,6 +45,11 @@ def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
         "trigger_last_error_at_ms": 9,
         "trigger_last_warning": "",
         "trigger_last_warning_at_ms": 0,
+        "trigger_last_gap": "",
+        "trigger_last_gap_at_ms": 0,
+        "trigger_duplicates": 0,
+        "trigger_last_duplicate": "",
+        "trigger_last_duplicate_at_ms": 0,
         "trigger_lag": None,
     }
 

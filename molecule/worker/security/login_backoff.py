@@ -1,0 +1,78 @@
+"""Stop logging in with a rejected credential, so that a worker does not lock its account."""
+
+import asyncio
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+from molecule.engine.protocol.failures import Failure
+from molecule.model.errors import StepError
+
+_DELAYS_MINUTES: Final = (15, 30, 60)
+"""The pause after each consecutive rejection. Lockout counters commonly reset after 15 minutes."""
+_FIRST_LOGIN_S: Final = 5.0
+"""How long other requests wait for the first. Servers delay a rejection by up to three seconds."""
+
+
+class LoginBackoff:
+    """The logins of one connection with one version of its settings and credentials.
+
+    `local_secrets` returns a fingerprint of the secrets on this node, which have no version.
+    """
+
+    def __init__(
+        self, local_secrets: Callable[[], object], now_s: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._local_secrets = local_secrets
+        self._now_s = now_s
+        self._rejection: Failure | None = None
+        self._rejected_secrets: object = None
+        self._rejections = 0
+        self._until_s = 0.0
+        self._first_login: asyncio.Event | None = None
+
+    def check(self) -> None:
+        """Raise the last rejection as a `StepError`, unless another login is allowed."""
+        rejection = self._rejection
+        if rejection is None:
+            return
+        if self._now_s() >= self._until_s or self._local_secrets() != self._rejected_secrets:
+            self._rejection = self._first_login = None
+            return
+        raise StepError(
+            f"{rejection.message}; to avoid locking the account, logins pause for "
+            f"{self._delay_minutes} minutes or until the credential is set again",
+            error_class=rejection.error_class,
+            error_code=rejection.code,
+            login_rejected=False,
+        )
+
+    async def admit(self) -> None:
+        """Like `check`, but let one request try an unproven credential before all others."""
+        self.check()
+        first_login = self._first_login
+        if first_login is None:
+            self._first_login = asyncio.Event()
+        elif not first_login.is_set():
+            with suppress(TimeoutError):
+                await asyncio.wait_for(first_login.wait(), _FIRST_LOGIN_S)
+            first_login.set()
+            self.check()
+
+    def record(self, failure: Failure | None) -> None:
+        """Record the outcome of a request, which is None for a success."""
+        if self._first_login is not None:
+            self._first_login.set()
+        if self._rejection is not None:
+            return  # Requests that were already in flight neither end nor extend the pause.
+        if failure is None:
+            self._rejections = 0
+        elif failure.is_login_rejected:
+            self._rejection, self._rejected_secrets = failure, self._local_secrets()
+            self._rejections += 1
+            self._until_s = self._now_s() + 60 * self._delay_minutes
+
+    @property
+    def _delay_minutes(self) -> int:
+        return _DELAYS_MINUTES[min(self._rejections, len(_DELAYS_MINUTES)) - 1]
