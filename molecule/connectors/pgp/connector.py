@@ -6,10 +6,11 @@ Invariant: keys reach the child process only through a pipe, and never appear in
 import asyncio
 import importlib.util
 import json
-import sys
+import subprocess
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from molecule import child_processes
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
@@ -93,16 +94,13 @@ class Pgp:
         """Return the result of an action of `child.py`. Raises `StepError` if it fails."""
         job = json.dumps({"action": action, **options, **self._policy, **self._secrets}).encode()
         async with self._children:
-            pipe = asyncio.subprocess.PIPE
-            process = await asyncio.create_subprocess_exec(
-                sys.executable, "-P", child.__file__, stdin=pipe, stdout=pipe, stderr=pipe
-            )
+            process = child_processes.start([child.__file__], stderr=subprocess.PIPE)
             try:
-                output, diagnostics = await process.communicate(job + b"\n" + content)
+                output, diagnostics = await asyncio.to_thread(
+                    process.communicate, job + b"\n" + content
+                )
             finally:
-                if process.returncode is None:
-                    process.kill()
-                    await process.wait()
+                process.kill()  # The thread then closes the pipes and reaps the process.
         if process.returncode:
             if b"memory allocation of" in diagnostics or b"MemoryError" in diagnostics:
                 raise _too_large(action, options)

@@ -5,20 +5,17 @@ The subprocess keeps users' expressions off the node's event loop, and can be ki
 
 import asyncio
 import base64
-import os
 import subprocess
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 import orjson
 
+from molecule import child_processes
 from molecule.config import Limits
 from molecule.model.errors import ChecksFailed, TestsRequired
 
-_COMMAND: Final = (sys.executable, "-P", "-m", "molecule.rehearsal.promotion_check")
-_INHERITED: Final = ("PATH", "PYTHONPATH", "LD_LIBRARY_PATH", "HOME", "LANG", "TMPDIR")
-"""The only environment variables that the subprocess gets, because others may hold secrets."""
+_MODULE: Final = "molecule.rehearsal.promotion_check"
 _LISTED_MAX: Final = 20
 
 
@@ -63,19 +60,13 @@ class VersionChecker:
         # The gateway waits for `worker_reply_ms_max`, which also has to cover the build.
         timeout_s = self._limits.worker_reply_ms_max * 3 // 4_000
         try:
-            completed = subprocess.run(  # noqa: S603 - a fixed command
-                _COMMAND,
-                input=orjson.dumps(request),
-                capture_output=True,
-                check=False,
-                timeout=timeout_s,
-                env={name: os.environ[name] for name in _INHERITED if name in os.environ},
-            )
+            with child_processes.running(["-m", _MODULE]) as child:
+                output, errors = child.communicate(orjson.dumps(request), timeout_s)
         except subprocess.TimeoutExpired:
             advice = "deploy fewer processes at a time, or raise worker_reply_ms_max"
             return [f"the checks did not finish within {timeout_s} s ({advice})"]
-        if completed.returncode != 0:
-            last = completed.stderr.decode(errors="replace").strip().splitlines()[-1:]
-            return [f"the checks crashed: {' '.join(last) or completed.returncode}"]
-        problems: list[str] = orjson.loads(completed.stdout)
+        if child.returncode != 0:
+            last = errors.decode(errors="replace").strip().splitlines()[-1:]
+            return [f"the checks crashed: {' '.join(last) or child.returncode}"]
+        problems: list[str] = orjson.loads(output)
         return problems

@@ -6,19 +6,18 @@ import json
 import os
 import re
 import signal
-import subprocess
-import sys
 import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Final, cast
 
+from molecule import child_processes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 _SLOTS: Final = threading.BoundedSemaphore(4)
-_IDLE: Final[list[subprocess.Popen[bytes]]] = []
+_IDLE: Final[list[child_processes.Child]] = []
 os.register_at_fork(after_in_child=_IDLE.clear)
 
 
@@ -38,7 +37,7 @@ def transform(
             requests.flush()
         line = responses.readline()
         if not (line.startswith(b"{") and line.endswith(b"}\n")):
-            _stop(process)
+            child_processes.stop(process)
             reason = (
                 f"the stylesheet used more than {time_ms} ms of CPU time (time_max)"
                 if process.returncode == -signal.SIGPROF
@@ -56,32 +55,19 @@ def transform(
     raise data_error(f"{response['field']}: {reason}", field=response["field"])
 
 
-def _take() -> subprocess.Popen[bytes]:
+def _take() -> child_processes.Child:
     with contextlib.suppress(IndexError):
         while (process := _IDLE.pop()).poll() is not None:
-            _stop(process)
+            child_processes.stop(process)
         return process
     try:
-        return subprocess.Popen(  # noqa: S603 - our own file by our own interpreter
-            [sys.executable, "-P", Path(__file__).with_name("_xslt_process.py")],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            # The worker's environment variables may hold credentials.
-            env={"PYTHONPATH": os.pathsep.join(filter(None, sys.path)), "TZ": "UTC"},
-            cwd="/",
-        )
+        return child_processes.start([str(Path(__file__).with_name("_xslt_process.py"))])
     except OSError as error:
         message = f"xslt: cannot start the XSLT process: {error.strerror}"
         raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
 
 
-def _stop(process: subprocess.Popen[bytes]) -> None:
-    with contextlib.suppress(BrokenPipeError), process:
-        process.kill()
-
-
 @atexit.register
 def _stop_idle() -> None:
     while _IDLE:
-        _stop(_IDLE.pop())
+        child_processes.stop(_IDLE.pop())

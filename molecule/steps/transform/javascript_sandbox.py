@@ -9,11 +9,8 @@ Invariant: no two `JavaScript` objects share a context, even if they have the sa
 import atexit
 import itertools
 import json
-import os
 import signal
 import socket
-import subprocess
-import sys
 import threading
 from collections.abc import Iterable, Sequence
 from functools import cache
@@ -21,6 +18,7 @@ from importlib.util import find_spec
 from queue import SimpleQueue
 from typing import Final
 
+from molecule import child_processes
 from molecule.config import Limits
 from molecule.expression.script_function import SandboxLost, ScriptError
 from molecule.model.errors import InvalidConfig
@@ -140,14 +138,10 @@ class _Sandbox:
         self._socket, other_end = socket.socketpair()
         self._socket.settimeout(limits.script_answer_ms_max / 1_000)
         try:
-            self.process = subprocess.Popen(  # noqa: S603 - our own module by our own interpreter
-                [sys.executable, "-P", "-m", _HOST, *map(str, bounds)],
+            self.process = child_processes.start(
+                ["-m", _HOST, *map(str, bounds)],
                 stdin=other_end.fileno(),
                 stdout=other_end.fileno(),
-                stderr=subprocess.DEVNULL,
-                # The worker's environment variables may hold credentials.
-                env={"PYTHONPATH": os.pathsep.join(filter(None, sys.path)), "TZ": "UTC"},
-                cwd="/",
             )
         except OSError:
             self._socket.close()
@@ -167,8 +161,7 @@ class _Sandbox:
     def stop(self) -> int:
         """End the process and return its exit status."""
         self._socket.close()
-        self.process.kill()
-        return self.process.wait()
+        return child_processes.stop(self.process)
 
 
 class _Pool:

@@ -2,15 +2,13 @@
 
 import contextlib
 import math
-import os
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import IO, Any, Final, cast
 
+from molecule import child_processes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
@@ -39,7 +37,12 @@ def stream(
             if is_cancelled() or time.monotonic() > deadline_s:
                 process.kill()
 
-    with _started() as process:
+    with contextlib.ExitStack() as stack:
+        try:
+            process = stack.enter_context(child_processes.running(["-m", _MODULE]))
+        except OSError as error:
+            message = f"sql.transform: cannot start the database process: {error.strerror}"
+            raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
         requests, responses, errors = cast(
             "tuple[IO[bytes], ...]", (process.stdin, process.stdout, process.stderr)
         )
@@ -58,32 +61,6 @@ def stream(
             raise _exited(process.wait(), last_output) from None
         finally:
             ended.set()
-
-
-@contextlib.contextmanager
-def _started() -> Iterator[subprocess.Popen[bytes]]:
-    # Do not pass on the worker's environment variables, which may hold credentials.
-    environment = {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
-    try:
-        process = subprocess.Popen(  # noqa: S603 - our own module by our own interpreter
-            [sys.executable, "-P", "-m", _MODULE],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env=environment,
-            cwd="/",
-        )
-    except OSError as error:
-        message = f"sql.transform: cannot start the database process: {error.strerror}"
-        raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
-    try:
-        yield process
-    finally:
-        process.kill()
-        process.wait()
-        for pipe in filter(None, (process.stdin, process.stdout, process.stderr)):
-            with contextlib.suppress(BrokenPipeError):
-                pipe.close()
 
 
 def checked_part(output: bytes) -> dict[str, Any]:
