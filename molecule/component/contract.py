@@ -264,6 +264,18 @@ class RowKeys:
         return [EffectKey(f"{self.head}{number}{self.tail}") for number in self.numbers]
 
 
+@dataclass(frozen=True, slots=True)
+class JointRequests:
+    """The requests that a `JointOperation` must write together."""
+
+    read: Callable[[], Iterable[Request]]
+    """Yields them in order, and may be called repeatedly. It blocks, so use a thread. It raises
+    `StepError` for a document that fails the step, so read all requests before sending any.
+    """
+    is_partial: bool = False
+    """Whether other calls write parts of the same list to this target, as in a loop or redrive."""
+
+
 class Timeouts(Protocol):
     """The timeouts of a call that may run for as long as it makes progress."""
 
@@ -321,6 +333,8 @@ class CallContext:
     """Set if `timeout_s` is a default, which then applies to each batch of `list_builder`."""
     upcoming: tuple[Request, ...] = field(default=(), kw_only=True)
     """The requests of the next documents, for a pure operation with the attribute `reads_ahead`."""
+    joint: JointRequests | None = field(default=None, kw_only=True)
+    """For a `JointOperation`, all requests of the step. If None, write only the given one."""
     row_keys: RowKeys | None = field(default=None, kw_only=True)
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
     exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(

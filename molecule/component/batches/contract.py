@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn, Protocol, runtime_checkable
 
 from molecule.component.batches.list_builder import Spilled
-from molecule.component.contract import CallContext, Reply, StepContext
+from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
@@ -126,6 +126,18 @@ class BatchOperation(Protocol):
 
     async def perform_rows(self, client: Any, rows: Rows, call: "CallContext") -> "Reply":
         """Write the prepared rows, whose effect keys are in `call.row_keys`."""
+        ...
+
+
+class JointOperation(Protocol):
+    """An operation whose `perform` writes all of `CallContext.joint`, with one outcome for all."""
+
+    writes_jointly: bool
+    has_fixed_target: bool
+    """Whether `Request.target` is the same for all documents."""
+
+    def values_for(self, request: Request) -> tuple[Any, ...]:
+        """Return the `Reply.values` for one request of a write that has succeeded."""
         ...
 
 

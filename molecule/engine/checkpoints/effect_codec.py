@@ -13,7 +13,7 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
-from molecule.engine.state.frames import Batching, Effects, Pages, Sequence
+from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
 from molecule.model.document import is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import payload
@@ -59,6 +59,8 @@ def encode(
         tree["batching"] = frame.removed
     elif frame.removed:
         tree["removed"] = frame.removed
+    if (joint := frame.joint) is not None:
+        tree["joint"] = joint.value if isinstance(joint, Joint) else joint.to_dict()
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -106,6 +108,8 @@ def restore(
     if pages := tree.get("pages"):
         frame.pages = Pages(request(pages["next"]), pages["count"], documents(pages["items"]))
     frame.removed = tree.get("batching", tree.get("removed", 0))
+    if joint := tree.get("joint"):
+        frame.joint = Joint(joint) if isinstance(joint, str) else failures.from_dict(joint)
     if "batching" in tree:
         has_intent = "request" in tree and is_batch(sequence.documents[frame.next])
         refused = {at: failures.from_dict(one) for at, one in tree.get("refused", ())}

@@ -30,6 +30,7 @@ from molecule.engine.operations import (
     dispatch_results,
     file_path_conflicts,
     in_doubt,
+    joint_writes,
     operation_progress,
     rejected_rows,
     request_accounting,
@@ -54,6 +55,7 @@ from molecule.engine.state.frames import (
     Batching,
     Compensation,
     Effects,
+    Joint,
     Prepared,
     Sequence,
     Stage,
@@ -101,16 +103,28 @@ def proceed(run: Run, frame: Effects) -> None:
         elif isinstance(item.request, Failure):
             if not _fail_document(run, frame, item.document, item.request):
                 return
-        elif item.values is not None:
-            request_accounting.on_reply(run, frame, Reply())
-            operation_progress.count_result(run, frame)
-            if not _apply_values(run, frame, item.values, item.types):
+        elif item.values is not None or frame.joint not in (None, Joint.UNSENT):
+            if not _apply_known_outcome(run, frame, item):
                 return
         else:
             _start_request(run, frame, item.document, item.request)
             return
     if not frame.sequence.dropped:
         operation_progress.complete(run, frame)
+
+
+def _apply_known_outcome(run: Run, frame: Effects, item: Prepared) -> bool:
+    """Finish a document that an earlier request covered; return False if the whole step fails."""
+    operation_progress.count_result(run, frame)
+    if isinstance(frame.joint, Failure):
+        return _fail_document(run, frame, item.document, frame.joint)
+    if frame.joint is Joint.ABANDONED:
+        _dead_letter_abandoned(run, frame)
+        return True
+    if frame.joint is Joint.WRITTEN:
+        item.values = frame.node.component.values_for(item.request)
+    request_accounting.on_reply(run, frame, Reply())
+    return _apply_values(run, frame, item.values, item.types)
 
 
 def _current(frame: Effects) -> Document:
@@ -220,6 +234,7 @@ def perform(run: Run, frame: Effects) -> None:
             operation_progress.unbatched_values(run, frame),
             tuple(later for _, later in upcoming) if upcoming else (),
             is_known_not_done=frame.is_known_not_done,
+            joint=joint_writes.describe(run, frame, request),
         ),
     )
 
@@ -270,6 +285,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     if frame.batching is not None and frame.batching.span:
         _on_batch_written(run, frame, frame.batching, event)
         return
+    joint_writes.share(run, frame, Joint.WRITTEN)
     request_accounting.on_reply(run, frame, event.reply)
     if answered := event.reply.upcoming:
         for (item, _), result in zip(operation_progress.upcoming(frame), answered, strict=False):
@@ -431,6 +447,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
         if not is_once and operation_progress.is_reply_retained(frame):
             run.confirm(frame.key, "failed_definitely")
         document = frame.sequence.documents[frame.next]
+        joint_writes.share(run, frame, failure)
         if not frame.sequence.dropped and _fail_document(run, frame, document, failure):
             proceed(run, frame)
         return
@@ -524,6 +541,7 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
     frame.verify_tries = {}
     match verdict:
         case EffectOutcome.HAPPENED:
+            joint_writes.share(run, frame, Joint.RESOLVED)
             operation_progress.count_result(run, frame)
             compensation.register_effect(run, frame, None)
             if frame.batching is not None and frame.batching.span:
@@ -553,6 +571,12 @@ def _abandon(run: Run, frame: Effects) -> None:
     if is_batch(_current(frame)) and not run.has_store:
         run.with_batches(frame.node, partial(_abandon, run, frame))
         return
+    joint_writes.share(run, frame, Joint.ABANDONED)
+    _dead_letter_abandoned(run, frame)
+    proceed(run, frame)
+
+
+def _dead_letter_abandoned(run: Run, frame: Effects) -> None:
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
     for document in run.lists.documents([_current(frame)]):
@@ -561,7 +585,6 @@ def _abandon(run: Run, frame: Effects) -> None:
         run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
         step_outcomes.mark_lost(frame.sequence, document)
     operation_progress.finish_document(frame, [])
-    proceed(run, frame)
 
 
 def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:

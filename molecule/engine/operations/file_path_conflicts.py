@@ -59,6 +59,12 @@ def claim_batch(run: Run, frame: Effects) -> None:
     run.progress.effects = frame.needs = run.progress.results
 
 
+def claim_target(run: Run, frame: Effects, target: str) -> bool:
+    """Claim a target for the current document; return False if another of the step has it."""
+    writer = _writer(run, frame.sequence, frame.sequence.documents[frame.next])
+    return _claim(run, WrittenFile(frame.node.path, target, writer, writer)) is None
+
+
 def claim_from_child(run: Run, files: Iterable[Iterable[str]]) -> Failure | None:
     """Claim the paths that a child execution wrote, and return the first conflict."""
     failures = [_claim(run, WrittenFile(*file)) for file in files]

@@ -121,7 +121,7 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
     run.open.pop(frame.key, None)
     is_kept = run.is_closing or not frame.sequence.dropped
     is_held = compensation.blocks_detaching(frame) or _is_split_from_reused_input(frame)
-    is_held = is_held or frame.batching is not None
+    is_held = is_held or frame.batching is not None or frame.joint is not None
     is_held = is_held or (not frame.sequence.dropped and is_needed_by_list_step(frame.sequence))
     if run.variables is not None and run.variables.definition.is_changed:
         # A detached document would see the variables of later ones, and they would miss its own.

@@ -8,6 +8,7 @@ because the worker sends it only within `leaves_within_ms`.
 
 from typing import Final
 
+from molecule.engine.operations import joint_writes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.runtime import clock_slew
@@ -21,7 +22,8 @@ the shortest timeout, and no commit takes longer while there is a leader.
 
 def timeout_ms(run: Run, frame: Effects) -> int:
     """Return the timeout of the current request."""
-    return frame.node.timeout_ms or run.limits.step_timeout_ms
+    single_ms = frame.node.timeout_ms or run.limits.step_timeout_ms
+    return joint_writes.scaled_timeout_ms(frame, single_ms) if frame.joint else single_ms
 
 
 def leaves_within_ms(run: Run, frame: Effects) -> int:

@@ -265,6 +265,19 @@ class BatchWrite:
 
 
 @dataclass(frozen=True, slots=True)
+class JointWrite:
+    """The further documents and batches that the request of a `JointOperation` writes."""
+
+    documents: tuple[Document, ...]
+    context: StepContext
+    names_of: Callable[[Document], Names]
+    has_failed: Callable[[Document], bool]
+    fails_alone: Callable[[Document, Failure], bool]
+    """Returns whether the others may be written although this document cannot be prepared."""
+    is_partial: bool
+
+
+@dataclass(frozen=True, slots=True)
 class PerformRequest:
     """Send a request, with a timeout of `timeout_ms`.
 
@@ -289,6 +302,7 @@ class PerformRequest:
     """The requests of the next documents, which the reply may answer as well."""
     is_known_not_done: bool = False
     """Whether the request was in doubt, and was resolved as not done."""
+    joint: JointWrite | None = None
 
 
 @dataclass(frozen=True, slots=True)

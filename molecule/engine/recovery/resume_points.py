@@ -23,6 +23,7 @@ from molecule.engine.state.frames import (
     Batched,
     Effects,
     Foreach,
+    Joint,
     Paths,
     Paused,
     Scope,
@@ -104,6 +105,8 @@ def _obstacles(run: Run) -> Iterator[str]:
                 yield f"step {inner.node.path} was waiting, and a wait ends with its execution"
             case Effects() if inner.started or inner.verify is not None:
                 yield f"step {inner.node.path} {_IN_PROGRESS}"
+            case Effects(joint=Joint.WRITTEN | Joint.RESOLVED | Joint.ABANDONED):
+                yield f"step {inner.node.path} had already sent all its documents"
             case _:
                 pass
     is_saving = run.variables is not None and run.variables.phase is Phase.SAVING
@@ -157,6 +160,7 @@ def rewind(run: Run) -> int:
             sequence.inner = None  # Its output already has some rows of the batch that failed.
         elif isinstance(inner, Effects):
             inner.key, inner.request, inner.failed = NO_KEY, None, None
+            inner.joint = Joint.UNSENT if inner.joint else None
             inner.tries = inner.retries = inner.due_ms = 0
             inner.started_at_ms = inner.duration_us = 0
             if inner.node.effect is Effect.PURE:

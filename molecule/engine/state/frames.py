@@ -188,6 +188,16 @@ class Batching:
     """The failures of the documents that the current request leaves out, by their index."""
 
 
+class Joint(StrEnum):
+    """The state of a request that writes all documents of its step. Checkpoints store the value."""
+
+    UNSENT = "unsent"
+    WRITTEN = "written"
+    RESOLVED = "resolved"
+    """The request has happened, but its reply is unknown."""
+    ABANDONED = "abandoned"
+
+
 @dataclass(slots=True, eq=False)
 class Effects:
     """The progress of an operation step, which handles one document at a time.
@@ -247,6 +257,8 @@ class Effects:
     """The number of finished documents that are no longer in the step's input."""
     unchanged: int = 0
     """The number of last outputs that are the inputs before `next`."""
+    joint: Joint | Failure | None = None
+    """Set if the documents share one request; see `operations/joint_writes.py`."""
 
     @property
     def needs_intent(self) -> bool:

@@ -39,6 +39,21 @@ def select(streams: Sequence[Stream], selection: Mapping[str, Mapping[str, Any]]
         _select(find(streams, name), overrides)
 
 
+def select_fields(stream: Stream, fields: Mapping[str, bool]) -> None:
+    """Select or deselect fields of a selected stream. Raises `StepError`."""
+    id_, known = stream["tap_stream_id"], stream["schema"].get("properties")
+    for name, is_selected in fields.items():
+        if known and name not in known:
+            raise _selection_error(
+                f"fields: {id_} has no field {name}; its fields: {', '.join(known)}"
+            )
+        metadata = _metadata(stream, "properties", name)
+        if is_selected and metadata.get("inclusion") == "unsupported":
+            raise _selection_error(f"fields: the tap cannot read {name} of {id_}; remove it")
+        # The tap needs its replication key, which is removed from the records afterwards.
+        metadata["selected"] = is_selected or name == describe(stream)["replication_key"]
+
+
 def ids_by_name(streams: Sequence[Stream]) -> dict[str, str | None]:
     """Map each name that a RECORD may have to its stream's id, or to None if it is not selected.
 
@@ -84,11 +99,12 @@ def _select(stream: Stream, overrides: Mapping[str, Any]) -> None:
             stream[name.replace("-", "_")] = overrides[name]
 
 
-def _metadata(stream: Stream) -> dict[str, Any]:
-    """Return the metadata of the stream as a whole, and add it if it is missing."""
-    if all(entry["breadcrumb"] for entry in stream["metadata"]):
-        stream["metadata"].append({"breadcrumb": [], "metadata": {}})
-    return next(entry["metadata"] for entry in stream["metadata"] if not entry["breadcrumb"])
+def _metadata(stream: Stream, *path: str) -> dict[str, Any]:
+    """Return the metadata of the stream or of a part of it, and add it if it is missing."""
+    entries, breadcrumb = stream["metadata"], list(path)
+    if all(entry["breadcrumb"] != breadcrumb for entry in entries):
+        entries.append({"breadcrumb": breadcrumb, "metadata": {}})
+    return next(entry["metadata"] for entry in entries if entry["breadcrumb"] == breadcrumb)
 
 
 def _selection_error(message: str) -> sdk.StepError:

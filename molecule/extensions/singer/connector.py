@@ -14,6 +14,7 @@ from molecule.sdk import programs
 
 _CALLS_MAX: Final = 4
 """The programs that the steps of one connection run at once in a worker."""
+_REPLACING_PACKAGES: Final = frozenset({"meltanolabs-target-csv"})
 _CAUSES: Final = {
     "unknown_host": r"name or service not known|could not translate host|name resolution",
     "refused": r"connection refused",
@@ -53,6 +54,17 @@ _CAUSES: Final = {
                 "`properties`, or `none` if they have no discovery.",
                 ("catalog", "properties", "none"),
                 default="catalog",
+            ),
+            "each_run": sdk.Field.choice(
+                "Whether a run of the target adds to a stream's earlier output or replaces it. "
+                "Default: `replaces` for meltanolabs-target-csv, and otherwise `adds`.",
+                ("adds", "replaces"),
+                required=False,
+            ),
+            "scratch_files": sdk.Field.texts(
+                "Patterns of the files that the target may leave in its temporary folder, "
+                "besides `*.log`. Any other file fails the step.",
+                required=False,
             ),
             "idle_timeout": sdk.Field.duration(
                 "Time without a message after which the program is stopped.", default="15m"
@@ -107,7 +119,8 @@ class Singer:
         name = f"{self.name} {program.version}"
         try:
             if self._kind == "target":
-                await self.write(b"")
+                async with self.run("target", []) as output:
+                    await output.discard()
                 return f"{name} accepted its settings"
             if self.selection == "none":
                 return f"{name} is installed; without discovery, its settings cannot be tested"
@@ -128,10 +141,18 @@ class Singer:
         async with self._calls, self.run("tap", ["--discover"], call) as output:
             return await output.catalog()
 
-    async def write(self, messages: bytes, call: sdk.CallContext | None = None) -> None:
+    async def replaces_output(self) -> bool:
+        """Return whether a run of the target discards a stream's earlier records."""
+        if each_run := self._config.optional_text("each_run"):
+            return each_run == "replaces"
+        package = (await asyncio.to_thread(self._find)).package
+        return package.lower().replace("_", "-") in _REPLACING_PACKAGES
+
+    async def write(self, messages: AsyncIterator[bytes], call: sdk.CallContext) -> None:
         """Run the target on these messages until it succeeds."""
-        async with self._calls, self.run("target", [], call, messages) as output:
-            await output.discard()
+        async with self._calls, self.run("target", [], call, is_fed=True) as output:
+            await output.feed(messages)
+            output.check_folder(self._config.texts("scratch_files"))
 
     @contextlib.asynccontextmanager
     async def run(
@@ -139,7 +160,8 @@ class Singer:
         kind: str,
         arguments: Sequence[str | bytes],
         call: sdk.CallContext | None = None,
-        messages: bytes = b"",
+        *,
+        is_fed: bool = False,
     ) -> AsyncIterator[Output]:
         """Run the program with its settings, until the block ends or the call's deadline."""
         if kind != self._kind:
@@ -149,11 +171,11 @@ class Singer:
             await asyncio.to_thread(self._find),
             ["--config", programs.dumps(self._settings), *arguments],
             limits=self._config.limits,
-            standard_input=messages,
+            standard_input=None if is_fed else b"",
             secrets=self._secrets,
         )
         error_class = (
-            sdk.ErrorClass.TRANSIENT_UNKNOWN if messages else sdk.ErrorClass.TRANSIENT_DEFINITE
+            sdk.ErrorClass.TRANSIENT_UNKNOWN if is_fed else sdk.ErrorClass.TRANSIENT_DEFINITE
         )
         async with contextlib.AsyncExitStack() as stack:
             if call:

@@ -2,6 +2,8 @@
 
 import asyncio
 import signal
+from collections.abc import AsyncIterator, Sequence
+from fnmatch import fnmatch
 from typing import Any, Final
 
 from molecule import sdk
@@ -85,6 +87,34 @@ class Output:
         while not self.has_ended:
             await self._read()
 
+    async def feed(self, messages: AsyncIterator[bytes]) -> None:
+        """Pass messages to a target, and wait until it has succeeded."""
+        feeding = asyncio.create_task(self._run.feed(messages))
+        try:
+            while not self.has_ended and not (feeding.done() and feeding.exception()):
+                await self._read()
+            try:
+                is_complete = await feeding
+            except sdk.StepError as error:
+                raise self.error(f"was stopped: {error.message}", "singer_failed") from None
+        finally:
+            feeding.cancel()
+            await asyncio.gather(feeding, return_exceptions=True)
+        if not is_complete:
+            raise self.error("exited before it had read all records", "singer_failed")
+
+    def check_folder(self, scratch_files: Sequence[str]) -> None:
+        """Raise `StepError` if the ended program wrote other files to its temporary folder."""
+        for name in self._run.leftover_files():
+            if not any(fnmatch(name, pattern) for pattern in ("*.log", *scratch_files)):
+                raise sdk.refused(
+                    f"{self._name} wrote {self._run.redact(name.encode())} to its temporary "
+                    "folder, which is deleted; set an absolute path in the connection's `config`. "
+                    "If the records went elsewhere, they are written: add the file to "
+                    "`scratch_files`",
+                    "singer_output",
+                )
+
     def error(self, problem: str, code: str) -> sdk.StepError:
         """Return an error. The newest log line comes first, because a status shows only a part."""
         lines = [line[:_LOG_LINE_LENGTH_MAX] for line in self._run.log_lines()[-_LOG_LINES:]]
@@ -100,13 +130,14 @@ class Output:
     async def _read(self) -> bytes:
         if len(self._partial) > _BYTES_MAX:
             raise self.error(f"printed a message of over {_BYTES_MAX >> 20} MiB", "singer_output")
-        wait_s = min(_POLL_S, self._idle_s)
+        wait_s, written_bytes = min(_POLL_S, self._idle_s), self._run.written_bytes
         try:
             async with asyncio.timeout(wait_s):
                 content = await self._run.read()
         except TimeoutError:
             # Only this wait counts, so a program that backpressure has blocked is never idle.
-            self._silent_s += wait_s
+            is_reading = self._run.written_bytes > written_bytes
+            self._silent_s = 0 if is_reading else self._silent_s + wait_s
             if self._silent_s < self._idle_s:
                 return b""
             problem = f"printed nothing for {self._idle_s:g} s (idle_timeout) and was stopped"

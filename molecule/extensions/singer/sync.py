@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from molecule import sdk
 from molecule.extensions.singer.output import Output
+from molecule.extensions.singer.schemas import declared_types
 from molecule.sdk import programs
 
 _BUFFER_BYTES_MAX: Final = 4 * 1024 * 1024
@@ -56,10 +57,23 @@ class Bookmark:
 class Sync:
     """Buffers at most one batch of records, so that frequent states do not make batches small."""
 
-    def __init__(self, context: sdk.TriggerContext, bookmark: Bookmark, batch_size: int) -> None:
+    def __init__(
+        self,
+        context: sdk.TriggerContext,
+        bookmark: Bookmark,
+        batch_size: int,
+        fields: Mapping[str, Mapping[str, bool]],
+    ) -> None:
+        # Some taps ignore the selection of fields.
+        self._excluded = {
+            stream: [name for name, is_selected in selection.items() if not is_selected]
+            for stream, selection in fields.items()
+        }
         self._context, self._bookmark, self._batch_size = context, bookmark, batch_size
         self._state = bookmark.position.state
         self._records: dict[str, list[dict[str, Any]]] = {}
+        self._schemas: dict[str, Any] = {}
+        self._submitted: set[str] = set()
         self._count = self._size_bytes = 0
         self._flushed_s = time.monotonic()
         self.streams: set[str] = set()
@@ -73,6 +87,9 @@ class Sync:
                     if not line or line.isspace():
                         continue
                     message = output.message(line)
+                    if message["type"] == "SCHEMA":
+                        name = message["stream"]
+                        self._schemas[ids.get(name) or name] = message.get("schema")
                     if message["type"] != "RECORD":
                         self._note(message, len(line), output)
                         continue
@@ -81,9 +98,7 @@ class Sync:
                         continue
                     if self._count >= self._batch_size or self._size_bytes >= _BUFFER_BYTES_MAX:
                         await self._flush()
-                    self._records.setdefault(stream, []).append(message["record"])
-                    self._count += 1
-                    self._size_bytes += len(line)
+                    self._add(stream, message["record"], len(line))
                 if time.monotonic() - self._flushed_s >= _BUFFER_S_MAX:
                     await self._flush()
         except sdk.StepError:
@@ -92,6 +107,13 @@ class Sync:
                 await self._flush()
             raise
         await self._flush()
+
+    def _add(self, stream: str, record: dict[str, Any], size_bytes: int) -> None:
+        for name in self._excluded.get(stream, ()):
+            record.pop(name, None)
+        self._records.setdefault(stream, []).append(record)
+        self._count += 1
+        self._size_bytes += size_bytes
 
     def _note(self, message: dict[str, Any], size_bytes: int, output: Output) -> None:
         if message["type"] == "SCHEMA":
@@ -118,29 +140,33 @@ class Sync:
                 bookmark.store,
                 asdict(bookmark.position),
                 list(self._records.items()),
-                to_submission=_submission,
+                to_submission=self._submission,
                 to_dead_letters=_dead_letters,
             )
+        self._submitted.update(self._records)
         self._records, self._count, self._size_bytes = {}, 0, 0
         await bookmark.commit(state=self._state)
         self._flushed_s = time.monotonic()
 
+    def _submission(self, context: sdk.TriggerContext, batch: _Batch) -> sdk.TriggerSubmission:
+        stream, records = batch
+        position = {"continues_sync": True} if stream in self._submitted else {}
+        properties = {sdk.TRIGGER_PROPERTY: {**_facts(stream), **position}}
+        types = declared_types(self._schemas.get(stream), records)
+        documents = tuple(
+            sdk.Document(sdk.DocumentId(str(number)), record, properties=properties, types=types)
+            for number, record in enumerate(records)
+        )
+        stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        # Records have no identity. A key from their content would drop a row that changes back.
+        key = sdk.key_of(context, "tap", uuid.uuid4().bytes)
+        return sdk.TriggerSubmission(
+            documents, key, sdk.with_ordering_key(stamp, stream), content=key
+        )
+
 
 def _facts(stream: str) -> dict[str, str]:
     return {"name": "singer.tap", "stream": stream}
-
-
-def _submission(context: sdk.TriggerContext, batch: _Batch) -> sdk.TriggerSubmission:
-    stream, records = batch
-    properties = {sdk.TRIGGER_PROPERTY: _facts(stream)}
-    documents = tuple(
-        sdk.Document(sdk.DocumentId(str(number)), record, properties=properties)
-        for number, record in enumerate(records)
-    )
-    stamp = sdk.with_ordering_key(context.stamper.stamp(documents, now_ms=context.now_ms()), stream)
-    # Records have no identity. A key from their content would drop a row that changes back.
-    key = sdk.key_of(context, "tap", uuid.uuid4().bytes)
-    return sdk.TriggerSubmission(documents, key, stamp, content=key)
 
 
 def _dead_letters(batch: _Batch, reason: str) -> list[sdk.BadRecord]:

@@ -29,6 +29,10 @@ _BACKOFF_S: Final = (0, 15, 60, 300, 900)
             "metadata": sdk.Field.any(
                 "Further catalog metadata for each stream, such as `replication-method`."
             ),
+            "fields": sdk.Field.any(
+                "For each stream, a map from field names to `false`, which leaves a field out, or "
+                "`true`, which selects one that is off by default."
+            ),
             "every": sdk.Field.duration("Time from the end of a sync to the next.", default="1h"),
             "batch": sdk.Field.integer(
                 "Maximum number of records in an execution.",
@@ -55,6 +59,7 @@ class Tap:
 
     def __init__(self, config: sdk.Config) -> None:
         self._selection = _read_selection(config)
+        self._fields = _read_fields(config)
         self._batch_size = config.integer("batch")
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
@@ -93,11 +98,13 @@ class Tap:
         if has_catalog:
             streams = await client.discover()
             catalog.select(streams, self._selection)
+            for name, fields in self._fields.items():
+                catalog.select_fields(catalog.find(streams, name), fields)
             ids = catalog.ids_by_name(streams)
             arguments += [f"--{client.selection}", programs.dumps({"streams": streams})]
         if bookmark.position.state is not None:
             arguments += ["--state", programs.dumps(bookmark.position.state)]
-        sync = Sync(context, bookmark, self._batch_size)
+        sync = Sync(context, bookmark, self._batch_size, self._fields)
         async with client.run("tap", arguments) as output:
             await sync.consume(output, ids, others=has_catalog)
         if not sync.streams.intersection(name for name, id_ in ids.items() if id_):
@@ -105,6 +112,18 @@ class Tap:
                 f"{client.name} printed no schema or record for the selected streams; check their "
                 "names, and set `selection: properties` in the connection of an older tap"
             )
+
+
+def _read_fields(config: sdk.Config) -> dict[str, dict[str, bool]]:
+    fields = config.anything("fields") or {}
+    if not isinstance(fields, dict) or not all(
+        isinstance(one, dict) and all(isinstance(value, bool) for value in one.values())
+        for one in fields.values()
+    ):
+        raise sdk.InvalidConfig("fields: must map each stream to a map such as {salary: false}")
+    if unknown := [name for name in fields if name not in config.texts("streams")]:
+        raise sdk.InvalidConfig(f"fields: {unknown[0]} is not listed in `streams`")
+    return fields
 
 
 def _read_selection(config: sdk.Config) -> dict[str, dict[str, Any]]:

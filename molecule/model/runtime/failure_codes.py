@@ -542,11 +542,11 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "read its log lines in the message, then fix its settings or the system that it calls",
     ),
     "singer_output": (
-        "a tap printed something that is not a supported Singer message or catalog",
-        "check the tap's settings, or install a version that logs only to standard error",
+        "a tap printed no valid Singer message, or a target wrote to its temporary folder",
+        "check the program's settings, or install a version that logs only to standard error",
     ),
     "singer_stream": (
-        "a selected stream or replication key does not match the tap's catalog",
+        "a selection does not match the tap's catalog, or a target would overwrite its stream",
         _FIX_PROCESS,
     ),
     "singer_timeout": (

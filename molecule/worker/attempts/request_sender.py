@@ -220,6 +220,7 @@ class RequestSender:
                 list_builder=reading.builder if reading else None,
                 rolling_timeouts=reading.timeouts if reading else _upload_timeouts(item, opened),
                 upcoming=item.upcoming,
+                joint=self._long_lists.joint_requests(item),
                 row_keys=write.keys if write else _single_key(item),
                 exchange_baseline=self._internal_clients.exchange_baseline,
                 cluster=self._internal_clients.keys,

@@ -9,7 +9,7 @@ from itertools import count, islice
 from typing import Any, TypeVar
 
 from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.contract import PartStore, Reply
+from molecule.component.contract import JointRequests, PartStore, Reply
 from molecule.engine.protocol.events import BatchOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
@@ -123,6 +123,13 @@ class LongLists:
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""
         return await self._in_thread(write_preparation.prepare, item.step, write, self.store)
+
+    def joint_requests(self, item: PerformRequest) -> JointRequests | None:
+        """Return the requests of a joint write, which are prepared as they are read."""
+        if item.joint is None:
+            return None
+        read = partial(write_preparation.joint_requests, item, item.joint, self.store)
+        return JointRequests(read, item.joint.is_partial)
 
     async def in_batches(self, reply: Reply, earlier: tuple[Any, ...]) -> Reply | None:
         """Return the reply with `earlier` and its values in batches, or None if they are few."""

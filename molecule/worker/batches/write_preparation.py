@@ -1,21 +1,23 @@
 """Prepare the documents of a request that writes several, and compute their effect keys."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import compress
 
 from molecule.component.batches.contract import refuse_batches, refuse_rows
 from molecule.component.batches.mapping import keys_and_errors
-from molecule.component.contract import Reply, RowKeys
+from molecule.component.contract import Reply, Request, RowKeys
 from molecule.definition.process.model import StepNode
+from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import BatchWrite
+from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
 from molecule.expression.expression import data_error
 from molecule.model.document import is_batch
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.exact_equality import is_identical
 from molecule.model.naming.ids import EffectKey
+from molecule.worker.batches import step_calls
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.row_steps import context_for
 
@@ -60,6 +62,27 @@ def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWri
                 raise data_error("the output needs an object", row=index)
     by_column = None if write.names_of else _prepare_columns(step, write, rows, indexes)
     return by_column or _prepare_each(step, write, rows, indexes)
+
+
+def joint_requests(item: PerformRequest, write: JointWrite, store: BatchStore) -> Iterator[Request]:
+    """Yield the requests of a joint write, without the documents that bypass it or fail alone."""
+    yield item.request
+    step, context = item.step, write.context
+    for document in step_calls.expanded(write.documents, store):
+        if write.has_failed(document):
+            continue
+        names = write.names_of(document)
+        context = context if names is context.names else replace(context, names=names)
+        try:
+            if step.when is None or step.when.is_true(document, names):
+                yield step.component.prepare(document, context)
+        except StepError as error:
+            if not write.fails_alone(document, failures.from_error(error)):
+                raise StepError(
+                    f"document {document.id}: {error.message}; nothing was written",
+                    error_class=error.error_class,
+                    error_code=error.error_code,
+                ) from None
 
 
 def _prepare_columns(

@@ -118,3 +118,12 @@ async def test_a_wrong_selection_is_explained(scripted):
     assert "selection: properties" in (await sync(client)).warnings[0]
     context = await sync(await scripted(body, selection="properties"))
     assert (ids(context.cluster), context.warnings) == ([1], [])
+
+
+async def test_fields_are_selected_and_left_out_even_if_the_tap_ignores_that(scripted):
+    client = await scripted('record(id=1, seen=option("--catalog")["streams"][0]["metadata"][-1])')
+    context = await sync(client, fields={"orders": {"id": False}})
+    entry = {"breadcrumb": ["properties", "id"], "metadata": {"selected": False}}
+    assert context.cluster.values() == [{"seen": entry}]
+    with pytest.raises(sdk.StepError, match="orders has no field salary"):
+        await sync(client, fields={"orders": {"salary": False}})

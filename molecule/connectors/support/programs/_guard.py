@@ -1,7 +1,8 @@
 """Run a program in a temporary folder, until the worker closes a pipe, dies or loses its lease.
 
 A killed worker cannot clean up, so this script is a process of its own. Its arguments are the
-pipe's descriptor, the memory limit in bytes and the command. It uses only the standard library.
+pipe's descriptor, that of a file for the names of leftover files, the memory limit in bytes and the
+command. It uses only the standard library.
 """
 
 import contextlib
@@ -44,7 +45,7 @@ def _run(worker_pipe: int, memory_bytes: int, command: list[str], folder: str) -
     program = subprocess.Popen(  # noqa: S603 - an operator installed it
         command,
         cwd=folder,
-        env={**os.environ, "HOME": folder, "TMPDIR": folder},
+        env={**os.environ, "HOME": folder, "TMPDIR": tempfile.mkdtemp(prefix=".", dir=folder)},
         close_fds=False,
         process_group=0,
         preexec_fn=lambda: _restrict(memory_bytes),  # noqa: PLW1509 - no thread exists yet
@@ -71,12 +72,22 @@ def _run(worker_pipe: int, memory_bytes: int, command: list[str], folder: str) -
     return ended.si_status if ended.si_code == os.CLD_EXITED else 128 + ended.si_status
 
 
+def _report_files(folder: Path, report: int) -> None:
+    """List the files that are about to be deleted. Hidden ones are caches or temporary files."""
+    for path in folder.rglob("*"):
+        name = path.relative_to(folder)
+        if not name.parts[0].startswith(".") and path.is_file() and path.stat().st_size:
+            os.write(report, bytes(name) + b"\0")
+
+
 def main() -> int | str:
     """Return the program's exit status as a shell would, or why it cannot start."""
-    worker_pipe, memory_bytes, *command = sys.argv[1:]
+    worker_pipe, report, memory_bytes, *command = sys.argv[1:]
     try:
         with tempfile.TemporaryDirectory(prefix="program-", ignore_cleanup_errors=True) as folder:
-            return _run(int(worker_pipe), int(memory_bytes), command, folder)
+            status = _run(int(worker_pipe), int(memory_bytes), command, folder)
+            _report_files(Path(folder), int(report))
+            return status
     except OSError as error:
         return f"cannot start the program: {error}"
 

@@ -6,21 +6,20 @@ Invariant: the program ends with the worker, and no file with a name holds its i
 import asyncio
 import contextlib
 import fcntl
+import io
 import os
-import subprocess
-import sys
 from collections.abc import AsyncIterator, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from molecule import kernel_calls
+from molecule import child_processes, kernel_calls
 from molecule.config import Limits
 from molecule.connectors.support.programs.installed import Program
 from molecule.model.encoding.secret_matcher import SecretMatcher
 
-_GUARD: Final = (sys.executable, "-I", "-S", str(Path(__file__).with_name("_guard.py")))
+_GUARD: Final = ("-I", "-S", str(Path(__file__).with_name("_guard.py")))
 _INHERITED: Final = frozenset(
-    {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "LD_LIBRARY_PATH", "TMPDIR", "TZ"}
+    {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "TZ"}
     | {"REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE"}
 )
 """The worker's other environment variables may hold credentials."""
@@ -35,8 +34,17 @@ class ProgramRun:
     """A running program. It blocks while its output is not read."""
 
     def __init__(
-        self, guard: subprocess.Popen[bytes], output: int, log: int, secrets: Iterable[str]
+        self,
+        guard: child_processes.Child,
+        output: int,
+        log: int,
+        secrets: Iterable[str],
+        *,
+        stdin: io.FileIO | None = None,
+        report: int = -1,
     ) -> None:
+        self._stdin, self._report = stdin, report
+        self.written_bytes = 0
         self._guard, self._output, self._log = guard, output, log
         self._secrets = tuple(secrets)
         self._log_tail = b""
@@ -57,6 +65,34 @@ class ProgramRun:
                 self._loop.remove_reader(self._output)
             # Many programs flush each line, and a wake-up costs more than parsing a line.
             await asyncio.sleep(_GATHER_S)
+
+    async def feed(self, chunks: AsyncIterator[bytes]) -> bool:
+        """Write standard input and close it; return False if the program stopped reading.
+
+        If `chunks` raises, the input stays open, so that the program cannot take it as complete.
+        """
+        if (stdin := self._stdin) is None:
+            return False
+        async for chunk in chunks:
+            rest = memoryview(chunk)
+            while rest:
+                writable = asyncio.Event()
+                self._loop.add_writer(stdin.fileno(), writable.set)
+                try:
+                    await writable.wait()
+                    count = stdin.write(rest) or 0
+                except BrokenPipeError:
+                    return False
+                finally:
+                    self._loop.remove_writer(stdin.fileno())
+                rest, self.written_bytes = rest[count:], self.written_bytes + count
+        stdin.close()
+        return True
+
+    def leftover_files(self) -> list[str]:
+        """Return the files that the ended program left in its folder, which is now deleted."""
+        names = os.pread(self._report, os.fstat(self._report).st_size, 0)
+        return sorted(names.decode(errors="replace").split("\0")[:-1])
 
     async def wait(self) -> int:
         """Return the exit status, which is 128 plus the signal's number for a killed program."""
@@ -93,14 +129,15 @@ async def run_program(
     arguments: Sequence[str | bytes],
     *,
     limits: Limits,
-    standard_input: bytes = b"",
+    standard_input: bytes | None = b"",
     secrets: Iterable[str] = (),
 ) -> AsyncIterator[ProgramRun]:
     """Start a program without yielding to the event loop, and kill it when the block ends.
 
     A `bytes` argument becomes the path of an in-memory file with that content. Pass secrets
     only in that way, and list them in `secrets`. The program has the worker's memory limit and a
-    temporary home folder. Raises `OSError` if no process can be started.
+    temporary home folder. If `standard_input` is None, supply it with `ProgramRun.feed`.
+    Raises `OSError` if no process can be started.
     """
     memory_bytes = os.environ.get("MOLECULE_WORKER_MEMORY") or str(limits.worker_memory_bytes_max)
     with contextlib.ExitStack() as ours, contextlib.ExitStack() as keep_alive:
@@ -112,25 +149,32 @@ async def run_program(
             os.set_blocking(log, False)
             with contextlib.suppress(OSError):
                 fcntl.fcntl(output, fcntl.F_SETPIPE_SZ, _READ_BYTES)
-            command = [*_GUARD, str(worker_pipe), memory_bytes, program.executable]
-            inherited = [worker_pipe]
+            feeder, report = None, _memory_file(b"", ours)
+            if standard_input is None:
+                stdin, write_end = os.pipe()
+                theirs.callback(os.close, stdin)
+                feeder = ours.enter_context(io.FileIO(write_end, "w"))
+                os.set_blocking(write_end, False)
+            else:
+                stdin = _memory_file(standard_input, theirs)
+            command = [*_GUARD, str(worker_pipe), str(report), memory_bytes, program.executable]
+            inherited = [worker_pipe, report]
             for argument in arguments:
                 if isinstance(argument, bytes):
                     inherited.append(_memory_file(argument, theirs))
                     command.append(f"/proc/self/fd/{inherited[-1]}")
                 else:
                     command.append(argument)
-            guard = subprocess.Popen(  # noqa: ASYNC220, S603 - the caller has just checked its lease
+            guard = child_processes.start(
                 command,
-                stdin=_memory_file(standard_input, theirs),
+                stdin=stdin,
                 stdout=stdout,
                 stderr=stderr,
                 pass_fds=inherited,
-                env=_environment(program),
-                # The guard must survive a signal to all processes of the node.
-                start_new_session=True,
+                variables=_environment(program),
+                is_detached=True,
             )
-        run = ProgramRun(guard, output, log, secrets)
+        run = ProgramRun(guard, output, log, secrets, stdin=feeder, report=report)
         ours.callback(asyncio.get_running_loop().remove_reader, log)
         try:
             yield run
