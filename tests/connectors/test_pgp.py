@@ -1,6 +1,5 @@
 """The `pgp.*` operations exchange messages with GnuPG in both directions."""
 
-import asyncio
 import json
 import shutil
 import subprocess
@@ -10,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from molecule import child_processes
 from molecule.connectors.pgp import child, packets, secret_keys
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -98,7 +98,10 @@ class InlineChild:
 
     returncode = 0
 
-    async def communicate(self, stdin):
+    def kill(self):
+        """Do nothing, because the job has ended."""
+
+    def communicate(self, stdin):
         job, _, content = stdin.partition(b"\n")
         return child.run_job(json.loads(job), content), b""
 
@@ -111,10 +114,7 @@ def no_backtraces(monkeypatch):
 
 @pytest.fixture
 def inline_child(monkeypatch):
-    async def start(*_arguments, **_options):
-        return InlineChild()
-
-    monkeypatch.setattr(asyncio, "create_subprocess_exec", start)
+    monkeypatch.setattr(child_processes, "start", lambda *_, **__: InlineChild())
 
 
 without_child_process = pytest.mark.usefixtures("inline_child")
