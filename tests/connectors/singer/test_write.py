@@ -29,7 +29,12 @@ class Target:
         self._log.touch()
         steps = f"steps: [{{id: each, type: split, path: rows}}, {step}]"
         connection = ("singer", f"{{program: target-test, {settings}}}")
-        return Load(steps, {"c": connection}, {"rows": rows}, limits=Limits(batch_rows=7))
+        return Load(
+            steps,
+            {"c": connection},
+            {"rows": rows},
+            limits=Limits(batch_rows=7, effects_per_checkpoint_max=7),
+        )
 
     @property
     def runs(self):
