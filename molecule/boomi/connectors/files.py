@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from molecule.boomi import function_files
-from molecule.boomi.connectors import file_filters, usage
+from molecule.boomi.connectors import file_filters
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.connectors.call import (
     EMPTY,
     STEP_HINT,
@@ -379,7 +380,7 @@ def _list(folder: _Folder, selection: file_filters.Selection) -> Items:
 
 
 def _read(call: Call, folder: _Folder, path: str) -> Step:
-    is_binary = usage.wants_bytes(call.process, call.action)
+    is_binary = wants_bytes(call.values, call.action)
     return folder.step("read", path=path, format="bytes" if is_binary else "text")
 
 

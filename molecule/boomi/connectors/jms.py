@@ -4,6 +4,7 @@ import re
 import urllib.parse
 from typing import Final
 
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.connectors.call import EMPTY, STEP_HINT, Call, Result, constant, set_step, text
 from molecule.boomi.connectors.connection_model import (
     CONNECTION_HINT,
@@ -61,7 +62,12 @@ def operation(call: Call) -> Result:
     kind, address = "topic" if destination[1] else "queue", destination[2]
     name = call.connect(connection(call.component, call.name))
     if call.verb == "LISTEN":
-        return _listen(call, {"type": "amqp1", "connection": name, kind: address, "format": "text"})
+        format_ = (
+            "bytes" if call.is_output_used and wants_bytes(call.values, call.action) else "text"
+        )
+        return _listen(
+            call, {"type": "amqp1", "connection": name, kind: address, "format": format_}
+        )
     step: Step = {"type": "amqp1.publish", "connection": name, kind: literal(address)}
     step |= {"content": "${$as_text($)}"} if call.values.state.parsed else {}
     return _send(call, step | {"format": "text", "send_as": send_as})

@@ -7,6 +7,7 @@ from xml.etree.ElementTree import Element
 
 from molecule.boomi import function_files, properties
 from molecule.boomi.connectors import usage
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.connectors.call import Result, ignore, ignore_all, set_step, text
 from molecule.boomi.export_reader import Component
 from molecule.boomi.jsonata_text import field_name, literal, quote
@@ -93,7 +94,7 @@ def start(action: Element, values: Values, process: Component) -> Result:
         if kind == "multixml":
             items.append({"type": "xml.transform", "xslt": _CHILDREN})
             items.append({"type": "split", "path": "$parse($)"})
-        elif not usage.wants_bytes(process, action):
+        elif not wants_bytes(values, action):
             items.append({"type": "split", "format": "text"})
     return Result(items, kind.endswith("json"), not kind.startswith("multi"), trigger)
 

@@ -4,6 +4,7 @@ import urllib.parse
 from typing import Final
 
 from molecule.boomi.connectors import web_connections
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.connectors.call import EMPTY, Call, Result, constant, set_step, text, user_of
 from molecule.boomi.connectors.connection_model import (
     UNKNOWN_HOST,
@@ -147,5 +148,6 @@ def _receive(call: Call) -> Result:
     tracked |= {"fromAddress": "from.address", "toAddress": f"$join(to.address, {quote(';')})"}
     content = {"type": "map", "to": "$or_default(text, $as_text(html))"}
     if call.options.get("disposition") == "attachment":
-        content = {"type": "split", "format": "text", "from": "attachments"}
+        format_ = "bytes" if wants_bytes(call.values, call.action) else "text"
+        content = {"type": "split", "format": format_, "from": "attachments"}
     return Result([*set_step(call.track(tracked)), content], trigger=trigger)

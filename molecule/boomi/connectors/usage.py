@@ -11,7 +11,7 @@ from molecule.boomi.export_reader import Component
 from molecule.boomi.translation import Translation
 from molecule.boomi.values import Values
 
-_PASS_CONTENT: Final = frozenset(
+PASS_CONTENT: Final = frozenset(
     {"branch", "catcherrors", "decision", "documentproperties", "flowcontrol", "notify", "route"}
 )
 _DISCARD_CONTENT: Final = frozenset({"doccacheremove", "doccacheretrieve", "exception", "message"})
@@ -120,17 +120,23 @@ def content_readers(process: Component, options: Element) -> list[Element]:
             continue
         seen.add(shape)
         kind = shape.get("shapetype")
-        settings = {pair for element in shape.iter() for pair in element.items()}
-        if settings & {("valueType", "current"), ("valueType", "profile")}:
+        if has_content_parameter(shape):
             readers.append(shape)
-        elif kind in _PASS_CONTENT:
+        elif kind in PASS_CONTENT:
             pending += later_shapes(process, shape)
-        elif kind not in {*_DISCARD_CONTENT, "stop"} and not _only_fetches(dict(settings)):
+        elif kind not in {*_DISCARD_CONTENT, "stop"} and not _only_fetches(shape):
             readers.append(shape)
     return readers
 
 
-def _only_fetches(settings: dict[str, str]) -> bool:
+def has_content_parameter(shape: Element) -> bool:
+    """Return whether a shape has a parameter that reads the document or one of its elements."""
+    settings = {pair for element in shape.iter() for pair in element.items()}
+    return bool(settings & {("valueType", "current"), ("valueType", "profile")})
+
+
+def _only_fetches(shape: Element) -> bool:
+    settings = dict(pair for each in shape.iter("connectoraction") for pair in each.items())
     action = settings.get("actionType")
     return action == "Get" or (action == "GET" and "-rest-" in settings.get("connectorType", ""))
 
@@ -145,28 +151,15 @@ def has_empty_input(process: Component, options: Element) -> bool:
         for source in shapes:
             if all(point.get("toShape") != name for point in source.iter("dragpoint")):
                 continue
-            if source.get("shapetype") in _PASS_CONTENT:
+            if source.get("shapetype") in PASS_CONTENT:
                 pending += [] if source.get("name") in seen else [source]
             elif source.find("*/noaction") is None and source.findtext("*/message/msgTxt") != "":
                 return False
     return True
 
 
-def wants_bytes(process: Component, options: Element) -> bool:
-    """Return whether a shape's output is only unzipped or copied to a file."""
-
-    def takes_bytes(shape: Element) -> bool:
-        if shape.find("*/dataprocess/*[@index='1'][@processtype='5']") is not None:
-            return True
-        action = shape.find("*/connectoraction")
-        return (
-            action is not None
-            and re.search("disk|ftp", action.get("connectorType", "")) is not None
-            and action.get("actionType") in {"Send", "CREATE", "UPSERT"}
-            and not content_readers(process, action)
-        )
-
-    return all(map(takes_bytes, content_readers(process, options)))
+def refers_to(component: Component, other: Component) -> bool:
+    return other.id in _mentions(component).names
 
 
 def _callers(translation: Translation, process: Component) -> Iterator[Component]:

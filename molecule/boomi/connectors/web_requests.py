@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element
 
 from molecule.boomi import function_files, properties
 from molecule.boomi.connectors import usage, web_connections
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.connectors.call import EMPTY, STEP_HINT, Call, Result, constant, set_step, text
 from molecule.boomi.connectors.connection_model import FILL_IN, number_or
 from molecule.boomi.jsonata_text import field_name, quote
@@ -177,17 +178,19 @@ def response(call: Call, step: Step, *, accepts_errors: bool) -> Result:
     is_json = call.options.get("responseProfileType", "").lower() == "json"
     parsed = is_json and bool(call.options.get("responseProfile")) and not accepts_errors
     step["response_format"] = "json" if parsed else "text"
-    is_binary = call.is_output_used and usage.wants_bytes(call.process, call.action)
-    raises = not accepts_errors and not is_binary and _catches_server_errors(call, step)
+    is_binary = call.is_output_used and wants_bytes(call.values, call.action)
+    if is_binary:
+        step["response_format"], parsed = "bytes", False
+    raises = not accepts_errors and _catches_server_errors(call, step)
     if assignments or raises:
         checks = [_raise_server_errors(call, step, "")] if raises else []
         body = {"id": "body", "type": "map", "to": "body" if parsed else "$as_text(body)"}
         items: Items = [step | {"response": "full"}, *checks, *set_step(assignments), body]
+        if is_binary:  # An expression sees bytes as base64.
+            items.append({"type": "data.decode", "as": "base64"})
         return Result(items, parsed, keeps_count=True)
     items, readers = [step], usage.content_readers(call.process, call.action)
-    if is_binary:
-        step["response_format"], parsed = "bytes", False
-    elif not parsed and any(shape.get("shapetype") in _NEEDS_TEXT for shape in readers):
+    if not (parsed or is_binary) and any(each.get("shapetype") in _NEEDS_TEXT for each in readers):
         # An empty response is null, which would be written as "null".
         items.append({"id": "empty", "type": "message", "when": "$ = null", "value": ""})
     return Result(items, parsed, keeps_count=True)
@@ -209,12 +212,15 @@ def _raise_server_errors(call: Call, step: Step, prefix: str) -> Step:
         "remove `accept_status` to leave such a request in doubt",
     )
     step |= {"accept_status": list(_SERVER_ERRORS), "response": "full"}
+    body = f"$substring($as_text({prefix}body), 0, 1000)"
+    if step["response_format"] == "bytes":
+        body = f"$base64decode({body})"
     return {
         "id": "failed",
         "type": "raise",
         "when": f"{prefix}status >= 500",
         "code": "DOCUMENT_ERROR",
-        "message": f"Code ${{{prefix}status}}: ${{$substring($as_text({prefix}body), 0, 1000)}}",
+        "message": f"Code ${{{prefix}status}}: ${{{body}}}",
     }
 
 

@@ -4,11 +4,14 @@ import codecs
 import re
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import zip_longest
 from typing import Final
 from xml.etree.ElementTree import Element
 
 from molecule.boomi import java_regex, properties
+from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.data import pgp, splitting
+from molecule.boomi.data.operation_names import READS_BYTES, named_operations
 from molecule.boomi.scripts import process_scripts
 from molecule.boomi.translation import (
     CREDENTIAL_HINT,
@@ -17,44 +20,30 @@ from molecule.boomi.translation import (
     Step,
     UntranslatableError,
     child,
-    numeric_order,
     refuse_other_options,
 )
 from molecule.boomi.values import Values, template
 from molecule.component.formats.text_encoding import CHARSETS
 
-_NAMES: Final = {
-    "1": "Search/Replace",
-    "2": "PGP Encrypt",
-    "4": "Zip",
-    "5": "Unzip",
-    "6": "Base64 Encode",
-    "7": "Base64 Decode",
-    "8": "Split Documents",
-    "9": "Combine Documents",
-    "12": "Custom Scripting",
-    "16": "XSLT Transformation",
-}
-"""The operations whose numbers are known. The others are recognized by their fixed names."""
 _ACCEPTS_JSON: Final = frozenset(
     {"Search/Replace", "PGP Encrypt", "Zip", "Base64 Encode", "Character Encode"}
-)
-_READS_BYTES: Final = frozenset(
-    {"Unzip", "Zip", "PGP Decrypt", "PGP Encrypt", "Character Decode", "Base64 Encode"}
 )
 _GET_PROPERTY: Final = re.compile(r"""\w+:get-ddp\(\s*['"]([A-Za-z_][\w.-]*)['"]\s*\)""")
 
 
 def translate(options: Element, values: Values) -> tuple[Items, PathState]:
-    operations = sorted(options, key=lambda element: numeric_order(element.get("index", "")))
-    names = [_NAMES.get(item.get("processtype", ""), item.get("name", "")) for item in operations]
+    operations = named_operations(options)
+    next_names = [name for _, name in operations[1:]]
     items: Items = []
     state, may_be_json = values.state, True
-    for operation, name, following in zip(operations, names, [*names[1:], ""], strict=False):
+    for (operation, name), following in zip_longest(operations, next_names):
         own = replace(values, state=state)
         try:
             if name in _CONVERSIONS or name in _DECODERS:
-                steps = _convert(name, operation, own, keeps_bytes=following in _READS_BYTES)
+                keeps_bytes = following in READS_BYTES
+                if following is None and name in _DECODERS:
+                    keeps_bytes = wants_bytes(values, options)
+                steps = _convert(name, operation, own, keeps_bytes=keeps_bytes)
                 if may_be_json and name in _ACCEPTS_JSON:
                     items.append(_serialize(name, own))
                 items += steps

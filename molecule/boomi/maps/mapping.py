@@ -30,6 +30,8 @@ from molecule.boomi.values import Values
 _FLAT_FILES: Final = frozenset({"csv", "fixed_width"})
 _RECORDS_MAX: Final = 100_000
 """The most that `split` allows. Boomi has no limit."""
+_CONVERTS: Final = re.compile(r"String(2\w+|Split|Replace|Remove)|Math\w+|\w+(Trim|Format)")
+"""The functions that have no result without an input."""
 _OUTCOMES: Final = ("translated", "missing", "untranslated")
 
 
@@ -77,6 +79,11 @@ def _record(
         translation.map_functions[key] = kind, max(earlier, outcome, key=_OUTCOMES.index)
 
 
+def _all_values(path: profiles.FieldPath) -> str:
+    """Return an expression for an element's values in all items of the lists around it."""
+    return ".".join(field_name(part) for part in path if part is not None)
+
+
 class _MapTranslator:
     def __init__(self, component: Component, values: Values) -> None:
         self._component, self._values, self._translation = component, values, values.translation
@@ -99,6 +106,7 @@ class _MapTranslator:
         steps = [*self._values.before, *wiring.totals.steps, *mapped]
         if wiring.source.used:
             steps = [*self._parse(), *self._require_data(), *self._combine_rows(steps)]
+            steps += self._require_output()
         elif self._is_query:
             steps[:0] = [{"id": "first", "type": "distinct", "key": '"all"'}]
         elif self._from.is_list or ")." in str(steps):
@@ -185,17 +193,36 @@ class _MapTranslator:
         each = for_each_document([{"type": "split", "path": "rows", "max": _RECORDS_MAX}, *prepare])
         return [{"when": f"$count({inline(rows.items)}) > 0"} | each, *steps]
 
+    @property
+    def _has_one_output(self) -> bool:
+        """Whether the map turns each of Boomi's documents into one object."""
+        return not (self._from.is_table or self._to.is_list or self.wiring.target.repeats)
+
     def _require_data(self) -> Iterator[Step]:
         """Fail a document of another profile, as Boomi does if a map has nothing to write."""
         body, profile = self._component.body, self._from
-        names = {path[0] if path else None for path in self.wiring.source.used}
-        has_other_data = active_functions(body) or body.findall("Defaults/Default")
-        if profile.format == "json" and None not in names and not has_other_data:
-            tests = sorted(f"$exists({field_name(name)})" for name in names if name)
+        kinds = [item.get("type", "") for item in active_functions(body)]
+        may_add_data = body.findall("Defaults/Default") or not all(map(_CONVERTS.fullmatch, kinds))
+        if profile.is_table or may_add_data or (kinds and self._has_one_output):
+            return
+        root = ("rows",) if profile.is_list else ()
+        paths = [(*root, *path) for path in self.wiring.source.used]
+        if all(paths):
+            fields = ", ".join(sorted(set(map(_all_values, paths))))
+            # An empty list matches the profile, although it has no fields.
+            lists = sorted(
+                {_all_values(path[: path.index(None)]) for path in paths if None in path}
+            )
+            tests = [f"$count([{fields}]) > 0", *(f"{each} = []" for each in lists)]
             yield self._reject(f'$type($) != "object" or $not({" or ".join(tests)})')
 
-    def _reject(self, condition: str) -> Step:
-        message = literal(f"the document does not match the map's profile {self._from.name}")
+    def _require_output(self) -> Iterator[Step]:
+        """Fail a document whose fields and functions have all come out empty."""
+        if self.wiring.target.used and self._has_one_output:
+            yield self._reject("$ = {}", "has no data for")
+
+    def _reject(self, condition: str, problem: str = "does not match") -> Step:
+        message = literal(f"the document {problem} the map's profile {self._from.name}")
         return {
             "id": "check",
             "type": "raise",

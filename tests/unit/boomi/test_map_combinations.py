@@ -140,8 +140,8 @@ def test_lookups_scripts_totals_and_defaults(tmp_path, source, target):
         city = "Köln" if name == "007" else ""
         mapped.append((name, amount or "none", city, f"{name}!", str(total), str(number)))
     cases = [case(source, ROWS[:size], [document(target, mapped[:size])]) for size in (1, 3)]
-    empty = {"array": [[]], "object": [{}], "xml": [f"{XML}<all/>\n"]}.get(target, [])
-    cases.append(case(source, [], [] if source in {"query", "csv"} else empty))
+    no_data = {"expect": {"state": "FAILED"}} if target in {"object", "xml"} else {}
+    cases.append(case(source, [], []) | no_data)
     run(tmp_path, source, profile(target, "to", range(2, 8)) + body, [MAP], cases)
 
 

@@ -116,11 +116,11 @@ def test_totals_and_counters(run):
     rows = ["0.1 1 1 4.3", "0.3 2 2 4.3", "0.3 1 3 0", "4.3 1 4 4.3"]
     items = [dict(zip("defg", row.split(), strict=True)) for row in rows]
     one = {"a": "2", "b": "1", "items": [{"d": "2", "e": "1", "f": "1", "g": "2"}]}
-    given = [ORDER, {"lines": [{"qty": 2}]}, {}]
+    given = [ORDER, {"lines": [{"qty": 2}]}]
     run(
         convert("order", "out", [], functions),
         given,
-        [{"a": "4.3", "b": "4", "items": items}, one, {}],
+        [{"a": "4.3", "b": "4", "items": items}, one],
     )
 
 
@@ -227,9 +227,12 @@ def test_date_and_number_formats(run):
                 "v4": "0930",
                 "v5": "$1,200.5",
             },
-            {"v2": ""},
+            {"v2": "", "v4": "0000"},
         ],
-        [{"v2": "2026-02-28T23:00:00.250+00:00", "v3": "1999", "v4": "09:30", "v5": 120050}, {}],
+        [
+            {"v2": "2026-02-28T23:00:00.250+00:00", "v3": "1999", "v4": "09:30", "v5": 120050},
+            {"v4": "00:00"},
+        ],
     )
 
 

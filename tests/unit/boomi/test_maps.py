@@ -35,7 +35,7 @@ def run(tmp_path, capsys):
 
 def function(kind, settings=(), options=""):
     outputs = '</Inputs><Outputs><Output key="1"/><Output key="2"/></Outputs>'
-    body = x.mapping("convert", "source", "target", [], [(kind, [2, *settings], 2, options)])
+    body = x.mapping("convert", "source", "target", [(3, 3)], [(kind, [2, *settings], 2, options)])
     return SOURCE + body.replace("</Inputs>", outputs)
 
 
@@ -88,8 +88,8 @@ def test_long_numbers_keep_their_digits(run):
     ],
 )
 def test_string_functions(run, kind, settings, options, results):
-    expected = [{"text": text} if text else {} for text in results.values()]
-    run(function(kind, settings, options), [{"a": text} for text in results], expected)
+    expected = [{"count": 1} | ({"text": text} if text else {}) for text in results.values()]
+    run(function(kind, settings, options), [{"a": text, "b": 1} for text in results], expected)
 
 
 def test_an_empty_lookup_key_matches_the_first_row(run):
@@ -99,7 +99,11 @@ def test_an_empty_lookup_key_matches_the_first_row(run):
     )
     ports = '<Input index="1" refId="1"/><Output index="2" refId="2"/>'
     options = f'<CrossRefLookup skipLookupIfNoInputs="false">{ports}{table}</CrossRefLookup>'
-    run(function("CrossRefLookup", [], options), [{}, {"a": "z"}], [{"text": "first"}, {}])
+    run(
+        function("CrossRefLookup", [], options),
+        [{}, {"a": "z", "b": 1}],
+        [{"text": "first"}, {"count": 1}],
+    )
 
 
 @pytest.mark.parametrize(

@@ -81,3 +81,36 @@ def test_a_json_listener_refuses_a_form(imported):
         trigger={"headers": {"content-type": "application/x-www-form-urlencoded"}},
         expect={"state": "FAILED"},
     )
+
+
+NESTED = x.json_profile(
+    "source",
+    f'<JSONObjectEntry key="2" name="data"><JSONObject>{x.entry(3, "number")}</JSONObject>'
+    f"</JSONObjectEntry>{x.entry(4, 'lines', items=x.entry(5, 'sku'))}",
+)
+XML = x.component(
+    "source",
+    "profile.xml",
+    '<XMLProfile><DataElements><XMLElement key="1" name="r"><XMLElement key="3" name="number"/>'
+    "</XMLElement></DataElements></XMLProfile>",
+)
+
+
+@pytest.mark.parametrize(
+    ("profile", "key", "good", "bad"),
+    [
+        (NESTED, 3, {"data": {"number": "7"}}, {"data": {"error": "expired"}}),
+        (NESTED, 5, {"lines": [{"sku": "7"}]}, {"lines": [{"error": "expired"}]}),
+        (XML, 3, "<r><number>7</number></r>", "<r><error>expired</error></r>"),
+    ],
+    ids=["nested", "list", "xml"],
+)
+@pytest.mark.parametrize("has_function", [False, True])
+def test_a_map_fails_a_document_without_its_fields(
+    imported, *, profile, key, good, bad, has_function
+):
+    wires = ([], [("WhitespaceTrim", [key], 2, "")]) if has_function else ([(key, 2)], [])
+    process = chain(convert=("map", '<map mapId="convert"/>'))
+    result = imported(profile, x.ORDER, x.mapping("convert", "source", "order", *wires), process)
+    result.check(input=[good], expect={"documents": [{"id": "7"}]})
+    result.check(input=[bad], expect={"state": "FAILED"})
