@@ -211,6 +211,13 @@ class NodeConfig(Settings):
     oidc: OidcSettings | None = Field(
         None, description="See [single sign-on](../access/single-sign-on.md#settings)."
     )
+    http_allow_tls_1_2: bool = Field(
+        False,
+        description=(
+            "Whether the HTTPS port also accepts TLS 1.2, for clients such as Microsoft Entra ID "
+            "provisioning. Connections between nodes always use TLS 1.3."
+        ),
+    )
     client_ca: str | None = Field(
         None,
         description=(

@@ -79,7 +79,12 @@ async def run(settings: GatewaySettings) -> None:
     """Serve requests until SIGTERM or SIGINT. Raises `InvalidConfig` if it cannot start."""
     config = settings.config
     files = config.http_tls or config.tls
-    context = api_server.tls_context(files, setting="http_tls", client_ca=config.client_ca)
+    context = api_server.tls_context(
+        files,
+        setting="http_tls",
+        client_ca=config.client_ca,
+        allows_tls_1_2=config.http_allow_tls_1_2,
+    )
     certificate = CertificateReloader(files, context)
     listening = await _bind(config)
     calls = CallClient(

@@ -1,4 +1,4 @@
-"""Run the HTTPS server: TLS 1.3 only, with limits on headers and idle clients.
+"""Run the HTTPS server: TLS 1.3 by default, with limits on headers and idle clients.
 
 The application does not depend on this module.
 
@@ -55,13 +55,19 @@ def bind(address: str, *, setting: str) -> socket.socket:
     return listening
 
 
-def tls_context(files: TlsFiles, *, setting: str, client_ca: str | None = None) -> ssl.SSLContext:
-    """Return a TLS 1.3 server context.
+def tls_context(
+    files: TlsFiles, *, setting: str, client_ca: str | None = None, allows_tls_1_2: bool = False
+) -> ssl.SSLContext:
+    """Return a server context for TLS 1.3, and optionally for the strong ciphers of TLS 1.2.
 
     Only with `client_ca` does it ask for a client certificate, which makes browsers show a prompt.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
+    if allows_tls_1_2:
+        context.minimum_version = ssl.TLSVersion.TLSv1_2
+        context.set_ciphers("ECDHE+AESGCM:ECDHE+CHACHA20")
+        context.options |= ssl.OP_NO_RENEGOTIATION
     try:
         context.load_cert_chain(files.certificate, files.key)
     except OSError as error:

@@ -6,6 +6,7 @@ Access control needs little personal data, so all other attributes are accepted 
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
+import scim2_models
 from pydantic import Field
 from scim2_models import (
     URN,
@@ -54,6 +55,13 @@ class User(Resource[Any]):
     emails: list[Email] | None = None
 
 
+class _StandardUser(scim2_models.User[scim2_models.EnterpriseUser]):
+    """The attributes that a filter may name. Those that `User` lacks have no value."""
+
+    manager: str | None = None
+    """Microsoft Entra ID compares this with an id, and omits the extension's URN."""
+
+
 class Member(ComplexAttribute):
     """A user in a group."""
 
@@ -70,6 +78,9 @@ class Group(Resource[Any]):
 
     display_name: Annotated[str | None, Uniqueness.server, Required.true] = None
     members: list[Member] | None = None
+
+
+Search = scim2_models.SearchRequest[User | Group | _StandardUser]
 
 
 @dataclass(frozen=True, slots=True)

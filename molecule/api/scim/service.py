@@ -12,7 +12,7 @@ from weakref import WeakValueDictionary
 
 import orjson
 from pydantic import ValidationError
-from scim2_models import Error, ResponseParameters, SCIMException, ScimFilter, SearchRequest
+from scim2_models import Error, ResponseParameters, SCIMException, ScimFilter
 from scim2_models.path import Comparison, LogicalExpr
 from starlette.requests import Request
 from starlette.responses import Response
@@ -123,7 +123,7 @@ class _ScimRequest:
         return await asyncio.to_thread(lambda: list(documents))
 
     async def _search(self, collections: Sequence[Collection], parameters: Any) -> Response:
-        search = await asyncio.to_thread(SearchRequest[User | Group].model_validate, parameters)
+        search = await asyncio.to_thread(schema.Search.model_validate, parameters)
         start = min(search.start_index or 1, _START_INDEX_MAX)
         size = scim.PAGE_SIZE_MAX if search.count is None else min(search.count, scim.PAGE_SIZE_MAX)
         members = _shows_members(search) or "members" in (search.filter or "").lower()

@@ -99,6 +99,7 @@ def build_identity(
         now_ms,
         allows_local=security.local_sign_in,
         verify_in_ldap=ldap_directory.verify if ldap_directory else None,
+        ignores_domain=ldap is not None and ldap.kind == "active_directory",
     )
     factors = SecondFactors(records, vault, state, now_ms)
     users = UserApi(

@@ -49,6 +49,18 @@ async def test_tls_1_2_is_refused(port: int, authority: Authority) -> None:
         await asyncio.open_connection("127.0.0.1", port, ssl=context)
 
 
+async def test_tls_1_2_can_be_allowed(authority: Authority) -> None:
+    served = api_server.tls_context(authority.files, setting="http_tls", allows_tls_1_2=True)
+    context = authority.trust()
+    context.minimum_version = context.maximum_version = ssl.TLSVersion.TLSv1_2
+    loop = asyncio.get_running_loop()
+    async with await loop.create_server(asyncio.Protocol, "127.0.0.1", 0, ssl=served) as server:
+        _, writer = await asyncio.open_connection(*server.sockets[0].getsockname(), ssl=context)
+        assert writer.get_extra_info("ssl_object").version() == "TLSv1.2"
+        writer.close()
+        await writer.wait_closed()
+
+
 async def test_clear_text_is_never_answered(port: int) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")

@@ -22,9 +22,11 @@ class PasswordCheck:
         *,
         allows_local: bool = True,
         verify_in_ldap: Callable[[str, str], Awaitable[Account | None]] | None = None,
+        ignores_domain: bool = False,
     ) -> None:
         self._records, self._hasher, self._now_ms = records, hasher, now_ms
         self._allows_local, self._verify_in_ldap = allows_local, verify_in_ldap
+        self._ignores_domain = ignores_domain
         self._throttle = SignInThrottle()
 
     async def verify(self, name: str, password: str, address: str) -> Account | None:
@@ -41,6 +43,8 @@ class PasswordCheck:
         # Directories ignore these differences, so they must not earn more guesses.
         folded = unicodedata.normalize("NFKC", name).casefold()
         name = "".join(filter(str.isprintable, folded)).replace(" ", "")
+        if self._ignores_domain:
+            name = name.rpartition("\\")[2].partition("@")[0]
         self._throttle.admit(name, address, self._now_ms())
         try:
             yield

@@ -26,11 +26,17 @@ _REFUSED_BINDS: Final = (
     LDAPResultCode.CONSTRAINT_VIOLATION,
     LDAPResultCode.UNWILLING_TO_PERFORM,
 )
+_PASSWORD_EXPIRED: Final = re.compile(r"\bdata (?:532|773)\b")
+"""Active Directory reports these causes only if the password is right."""
 _Final = sansldap.BindResponse | sansldap.ExtendedResponse | sansldap.SearchResultDone
 
 
 class ServerError(Exception):
     """The server cannot be reached or used."""
+
+
+class PasswordExpired(ServerError):
+    """The password is right, but must be changed before it can be used."""
 
 
 class Entry(NamedTuple):
@@ -71,6 +77,8 @@ class Connection:
         self._protocol.bind_simple(dn, password)
         result, _ = self._exchange()
         if result.result_code in _REFUSED_BINDS:
+            if _PASSWORD_EXPIRED.search(result.diagnostics_message):
+                raise PasswordExpired(f"the password of {dn} has expired or must be changed")
             return False
         _require_success("the bind", result)
         return True

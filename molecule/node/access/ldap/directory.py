@@ -13,7 +13,14 @@ import structlog
 from molecule.model.errors import Forbidden, IdentityProviderUnavailable, InvalidConfig, Overloaded
 from molecule.model.settings.ldap_settings import LdapSettings
 from molecule.node.access.identity.records import LDAP, Account
-from molecule.node.access.ldap.connection import Connection, ServerError, build_filter, connect
+from molecule.node.access.ldap.connection import (
+    Connection,
+    PasswordExpired,
+    ServerError,
+    build_filter,
+    connect,
+)
+from molecule.node.access.ldap.logon_names import find_qualified
 from molecule.node.clocks import aligned_timers
 
 _log = structlog.get_logger(__name__)
@@ -93,6 +100,8 @@ class LdapDirectory:
         where = build_filter(self._schema.user_filter, user=typed_name)
         with self._connect(url) as connection:
             entries = connection.search(self._settings.user_base, where, attribute)
+            if not entries and self._settings.kind == "active_directory":
+                entries = find_qualified(connection, self._settings, typed_name)
             if len(entries) > 1:
                 _log.warning("ldap_user_ambiguous", entries=[entry.dn for entry in entries[:5]])
             if len(entries) != 1:
@@ -100,8 +109,14 @@ class LdapDirectory:
             dn, names = entries[0]
             # Users often may not read groups, so this precedes the bind as the user.
             groups = self._find_groups(connection, names[0], dn) if names else ()
-            if not connection.bind(dn, password):
-                return None
+            try:
+                if not connection.bind(dn, password):
+                    return None
+            except PasswordExpired:
+                raise Forbidden(
+                    "the password has expired or must be changed; change it in the directory, "
+                    "and sign in again"
+                ) from None
         # Many spellings match one entry. Under a second name, it would have no second factor.
         if len(names) != 1 or not names[0].isprintable():
             raise Forbidden(

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 import orjson
+import structlog
 
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
@@ -31,6 +32,8 @@ from molecule.node.access.scim.queries import members_by_group
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
+
+_log = structlog.get_logger(__name__)
 
 _RULES: Final = 8
 """A node of an earlier release would let a deactivated user sign in."""
@@ -153,10 +156,14 @@ class ScimActions:
         if size > _MEMBERS_MAX:
             raise InvalidInput(f"a group can have at most {_MEMBERS_MAX:,} members; split it")
         for user_id in added:
+            if self._records.version(SCIM_GROUPS, user_id):
+                # Refusing a nested group would also discard the removals in the same request.
+                _log.warning("scim_nested_group_ignored", group=group_id, member=user_id)
+                continue
             if not self._records.version(SCIM_USERS, user_id):
                 raise InvalidInput(
                     f"the member {user_id[:_NAME_LENGTH_MAX]!r} is not the id of a user; "
-                    "provision the user first, and do not nest groups"
+                    "provision the user first"
                 )
             yield MEMBERSHIPS.put(f"{group_id}/{user_id}", True)
         for user_id in removed:

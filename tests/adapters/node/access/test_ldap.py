@@ -1,11 +1,13 @@
 """Sign-in against a real OpenLDAP server."""
 
 import socket
+from dataclasses import replace
 
 import pytest
 
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.ldap_settings import LdapSettings
+from molecule.node.access.ldap.connection import Connection, Entry
 from molecule.node.access.ldap.directory import LdapDirectory
 from tests.adapters.node.access import test_identity
 from tests.adapters.node.access.test_sign_in import enroll, next_code
@@ -105,3 +107,33 @@ async def test_the_filters_for_active_directory_are_well_formed(slapd):
     probes = {}
     await LdapDirectory(settings(slapd, kind="active_directory"), probes.__setitem__).probe()
     assert probes == {slapd.url: True}
+
+
+async def test_active_directory_names_with_a_domain(node, slapd, monkeypatch):
+    schema = settings(slapd).search_schema._asdict()
+    node.restart(settings(slapd, kind="active_directory", **schema))
+    for name in (r"EXAMPLE\Anna", "anna@Example.test", r"example.test\anna"):
+        assert (await node.sign_in(name, PASSWORD))["user"] == "anna"
+    search = Connection.search
+
+    def with_netbios_name(self, base, where, attribute):
+        if attribute == "msDS-PrincipalName":
+            return [Entry(base, [r"CORP\Anna"])]
+        return search(self, base, where, attribute)
+
+    monkeypatch.setattr(Connection, "search", with_netbios_name)
+    assert (await node.sign_in(r"corp\anna", PASSWORD))["user"] == "anna"
+    for name in (r"EXAMPLE\anna", "anna@other.test", "anna@corp", r"\anna", "anna@"):
+        await node.sign_in(name, PASSWORD, status=401)
+    await node.sign_in("anna", "wrong", status=429)
+
+
+async def test_a_password_that_must_be_changed_is_explained(node, slapd, monkeypatch):
+    exchange = Connection._exchange
+
+    def with_cause(self):
+        result, entries = exchange(self)
+        return replace(result, diagnostics_message="AcceptSecurityContext error, data 773"), entries
+
+    monkeypatch.setattr(Connection, "_exchange", with_cause)
+    assert "must be changed" in (await node.sign_in("anna", "initial", status=403))["detail"]

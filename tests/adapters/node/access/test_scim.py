@@ -264,3 +264,19 @@ async def test_invalid_requests_are_refused_and_change_nothing(node, provider):
 def test_the_library_is_not_loaded_at_start():
     code = "import sys, molecule.api.application; sys.exit('scim2_models' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+async def test_a_filter_on_a_discarded_attribute_matches_nothing(provider):
+    user = await provider.user("anna")
+    for name in ("manager", "title", f"{ENTERPRISE}:manager.value", f"{ENTERPRISE}:department"):
+        assert await provider.ids("Users", filter=f'id eq "{user}" and {name} eq "7"') == []
+        assert await provider.ids("Users", filter=f'id eq "{user}" or {name} eq "7"') == [user]
+    await provider.patch(f"Users/{user}", op("Add", "manager", [{"value": "7"}]))
+
+
+async def test_a_nested_group_does_not_block_a_removal(provider):
+    user = await provider.user("anna")
+    outer, inner = await provider.group("Outer", user), await provider.group("Inner", user)
+    changes = op("Add", "members", [{"value": inner}]), op("Remove", "members", [{"value": user}])
+    await provider.patch(f"Groups/{outer}", *changes)
+    assert not (await provider.send("GET", f"Groups/{outer}")).get("members")

@@ -4,6 +4,9 @@ export const CALLBACK_PATH = "/oauth/callback";
 /** The provider's window loses its opener, because the console isolates its browsing context. */
 export const CHANNEL = "molecule-oauth";
 
+const ENTRA_HOST =
+  /(^|\.)(microsoftonline\.(com|us|cn)|login\.(windows\.net|microsoft\.com|chinacloudapi\.cn)|(ciam|b2c)login\.com)$/;
+
 export interface Authorization {
   url: string;
   client: string;
@@ -42,7 +45,9 @@ export async function authorizationUrl(
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(secrets.verifier));
   // Without these, OpenID providers and Google issue no refresh token.
   const isGoogle = address.hostname === "accounts.google.com";
-  const needsConsent = isGoogle || parameters.scope?.split(" ").includes("offline_access");
+  const isOffline = parameters.scope?.split(" ").includes("offline_access");
+  // Entra ID needs no prompt, and with one it blocks users whose administrator consents for them.
+  const needsConsent = isGoogle || (isOffline && !ENTRA_HOST.test(address.hostname));
   const query = {
     ...(needsConsent && { prompt: "consent" }),
     ...(isGoogle && { access_type: "offline" }),

@@ -59,3 +59,13 @@ test("an authorization request has state and the challenge of RFC 7636", async (
   });
   await expect(authorizationUrl({ ...request, url: "data:,a" }, secrets)).rejects.toThrow("https");
 });
+
+test.each([
+  ["https://id.invalid/a", "consent"],
+  ["https://login.microsoftonline.com/t/oauth2/v2.0/authorize", null],
+  ["https://login.microsoftonline.us/t/oauth2/v2.0/authorize?prompt=login", "login"],
+])("offline access at %s has the prompt %s", async (url, prompt) => {
+  const request = { url, client: "c", parameters: { scope: "api offline_access" } };
+  const address = await authorizationUrl(request, { state: "s", verifier: "v", redirect_uri: "r" });
+  expect(new URL(address).searchParams.get("prompt")).toBe(prompt);
+});
