@@ -4,7 +4,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
-from molecule.component.contract import CallContext, FailedRecord, Operation, Reply, Request
+from molecule.component.contract import (
+    CallContext,
+    FailedRecord,
+    Operation,
+    Receipt,
+    Reply,
+    Request,
+)
 from molecule.model.naming.ids import EffectKey
 
 
@@ -30,10 +37,12 @@ async def perform_all(
     reply = await operation.perform(client, request, call)
     values: list[Any] = []
     failed: list[FailedRecord] = []
+    receipts: list[Receipt] = []
     page = 0
     while isinstance(reply, Reply) and reply.next_request is not None:
         values += reply.values
         failed += reply.failed_records
+        receipts.append(_receipt_of(reply))
         page += 1
         if reply.next_delay_ms:
             await sleep(reply.next_delay_ms / 1000)
@@ -42,5 +51,20 @@ async def perform_all(
     if not page:
         return reply
     return replace(
-        reply, values=(*values, *reply.values), failed_records=(*failed, *reply.failed_records)
+        reply,
+        values=(*values, *reply.values),
+        failed_records=(*failed, *reply.failed_records),
+        receipt=_total([*receipts, reply.receipt]) if reply.receipt else None,
+    )
+
+
+def _receipt_of(page: Reply) -> Receipt:
+    return page.receipt or Receipt(len(page.failed_records), 0)
+
+
+def _total(receipts: list[Receipt]) -> Receipt:
+    return Receipt(
+        sum(one.sent for one in receipts),
+        sum(one.accepted for one in receipts),
+        sum(one.skipped for one in receipts),
     )

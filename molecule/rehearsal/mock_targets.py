@@ -266,12 +266,21 @@ class MockHttpClient:
 
     response_bytes_max = 8 * 1024 * 1024
     treat_503_as_definite = False
+    sends_password = False
     base_url = "https://rehearsal.invalid"
 
     def __init__(self, take: Callable[[], Any]) -> None:
         self._take = take
         self.is_last_page = False
         """Whether the list ends with the latest response, even if that names a next page."""
+
+    def redact_token(self, content: bytes) -> bytes:
+        """Return `content`, because a mock has no access token."""
+        return content
+
+    def redact_headers(self, headers: Mapping[str, str]) -> dict[str, str]:
+        """Return `headers`, because a mock has no access token."""
+        return dict(headers)
 
     async def send(
         self, body: Mapping[str, Any], call: CallContext

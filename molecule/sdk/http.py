@@ -12,6 +12,7 @@ from molecule.connectors.http.api_operations import (
 )
 from molecule.connectors.http.api_paging import PagedRead, Paging
 from molecule.connectors.http.api_requests import api_request
+from molecule.connectors.http.error_responses import check_not_web_page
 from molecule.connectors.http.json_api import (
     JsonApi,
     Response,
@@ -39,6 +40,7 @@ __all__ = [
     "Response",
     "Write",
     "api_request",
+    "check_not_web_page",
     "parse_body",
     "parse_body_async",
     "reclassified",

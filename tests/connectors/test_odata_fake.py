@@ -182,7 +182,7 @@ async def test_imported_calls_are_typed(fake):
     amount = "12345678901234567.89"
     await imported.run(fake.client, "accounts.Charge", {}, key=GUID, parameters={"amount": amount})
     assert fake.requests[0].path == f"/data/accounts({GUID})/Shop.Sales.Charge"
-    assert fake.bodies[0] == b'{"amount":12345678901234567.89}'
+    assert fake.bodies[0] == b'{"amount":"12345678901234567.89"}'
     fake.respond({"@odata.context": "x", "value": 3})
     due = await imported.run(fake.client, "Due", {}, parameters={"on": "2030-01-02"})
     assert due == ({"value": 3},)

@@ -20,6 +20,7 @@ class TokenServer:
         self.accepted = []
         self.status = 200
         self.rotates = True
+        self.refuses_scope = False
         self.expires_in = 3600
         self.requested = asyncio.Event()
         self.may_respond = asyncio.Event()
@@ -38,6 +39,8 @@ class TokenServer:
         self.forms.append(form)
         if self.status != 200:
             return web.json_response({"error": "temporarily_unavailable"}, status=self.status)
+        if self.refuses_scope and "scope" in form:
+            return web.json_response({"error": "invalid_request"}, status=400)
         response = {"token_type": "Bearer", "expires_in": self.expires_in}
         if form["grant_type"] == "refresh_token":
             if form["refresh_token"] != self.refresh_token:

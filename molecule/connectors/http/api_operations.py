@@ -11,7 +11,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.read import PART_BYTES, group_into_parts, store_parts
-from molecule.connectors.http.json_api import JsonApi
+from molecule.connectors.http.body_errors import BodyCheck
+from molecule.connectors.http.json_api import JsonApi, Response
 from molecule.connectors.http.response_bodies import parse_body
 from molecule.connectors.support import record_batches
 from molecule.connectors.support.target_errors import no_answer
@@ -68,7 +69,9 @@ class Read(ApiStep):
     async def perform(self, client: JsonApi, request: Request, call: CallContext) -> Reply:
         """Return the JSON object or array of the response as one document."""
         response = await client.fetch(request, call)
-        return Reply((await response.json((dict, list)),), f"{request.target} -> {response.status}")
+        body = await response.json((dict, list))
+        await _check_body(client, request, response, body)
+        return Reply((body,), f"{request.target} -> {response.status}")
 
 
 class Write(ApiStep):
@@ -95,8 +98,14 @@ class Write(ApiStep):
                 return Reply((None,), f"{request.target}: already deleted")
             raise
         body = parse_body(response.content, response.headers, strict=False, format_="json")
+        await _check_body(client, request, response, body)
         note = ": the response is larger than response_bytes_max" if response.is_too_large else ""
         return Reply((body,), f"{request.target} -> {response.status}{note}")
+
+
+async def _check_body(client: JsonApi, request: Request, response: Response, body: Any) -> None:
+    raw = response.status, response.headers, response.content
+    await BodyCheck().check(client, request, raw, body)
 
 
 class Download(ApiStep):
@@ -179,7 +188,9 @@ class BatchUpsert(ApiStep):
                 failed.append(record_batches.failure(entry, outcome.code, outcome.message))
             else:
                 results.append(outcome)
-        return record_batches.batch_reply(request, results, failed, remaining)
+        return record_batches.batch_reply(
+            request, results, failed, remaining, accepted=len(results)
+        )
 
 
 @dataclass(frozen=True, slots=True)

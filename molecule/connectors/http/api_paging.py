@@ -10,6 +10,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import spec_of
 from molecule.config import Limits
+from molecule.connectors.http import body_errors
 from molecule.connectors.http.api_operations import READ_SPEC, ApiStep
 from molecule.connectors.http.json_api import JsonApi
 from molecule.connectors.http.paginate import HttpPaginate
@@ -96,7 +97,7 @@ class _Pages(HttpPaginate):
         # The prepared request has its own method, head and body. POST permits every option.
         unused = dict.fromkeys(("path", "query", "headers"), Template("/", "path", fixed=True))
         values |= {**unused, "method": "POST", "body": None, "pages_max": pages_max}
-        super().__init__(Config(values))
+        super().__init__(Config(body_errors.DEFAULTS | values))
 
     def first_page(self, message: Mapping[str, Any]) -> dict[str, Any]:
         """Return the first page of a request that `api_request` built."""
@@ -107,9 +108,9 @@ class _Pages(HttpPaginate):
 
     async def _fetch_page(
         self, client: Any, request: Request, call: CallContext
-    ) -> tuple[Mapping[str, str], bytes]:
+    ) -> body_errors.RawResponse:
         response = await client.fetch(request, call)
-        return response.headers, response.content
+        return response.status, response.headers, response.content
 
 
 @cache

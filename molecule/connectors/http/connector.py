@@ -20,7 +20,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, ReportSent
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
-from molecule.connectors.http import simple_requests, url_checks
+from molecule.connectors.http import foreign_urls, simple_requests, url_checks
 from molecule.connectors.http.auth import (
     auth_headers,
     create_tls_context,
@@ -76,6 +76,8 @@ class _RequestState:
     base_url: str
     credential_header: str
     """The name of the credential header, which must not be sent to another origin."""
+    is_foreign: bool = False
+    """Whether the request has left the connection's server. A redirect back does not undo that."""
     sent: tuple[str, Any] | None = None
     """The method and URL last sent. A redirect changes them."""
     status: int = 0
@@ -174,6 +176,7 @@ class Http:
             settings.anything("auth"),
             has_credential=self._credential_reference is not None,
         )
+        self.sends_password = self._auth is not None and self._auth["type"] == "basic"
         self._oauth2 = read_oauth2(settings)
         self._certificate = settings.optional_text("certificate")
         self._tokens: TokenCache | None = None
@@ -193,13 +196,15 @@ class Http:
         except ImportError:
             raise missing_library("http", "aiohttp") from None
 
-        if self._ca_file or self._certificate:
-            client_certificate = self._credential(self._certificate) if self._certificate else None
-            tls_context = await asyncio.to_thread(
-                create_tls_context, self._ca_file, client_certificate
-            )
+        if self._ca_file:
+            anonymous_tls = await asyncio.to_thread(create_tls_context, self._ca_file, None)
         else:
-            tls_context = await asyncio.to_thread(_shared_tls_context)
+            anonymous_tls = await asyncio.to_thread(_shared_tls_context)
+        tls_context = anonymous_tls
+        if self._certificate:
+            tls_context = await asyncio.to_thread(
+                create_tls_context, self._ca_file, self._credential(self._certificate)
+            )
         self._proxies = proxies.Proxies.configured(self._settings, self._credential)
         if self._oauth2 is not None:
             self._tokens = await TokenCache.open(
@@ -209,7 +214,12 @@ class Http:
         elif self._auth and self._credential_reference:
             self._configure_auth(self._auth, self._credential(self._credential_reference))
         options = self._proxies.session_options()
-        self._request_class = options["request_class"] = _fenced(options["request_class"])
+        self._request_class = options["request_class"]
+        options["request_class"] = _fenced(
+            self._request_class,
+            anonymous_tls,
+            requires_tls=self._settings.optional_text("tls") == "verify",
+        )
         self._session = aiohttp.ClientSession(
             connector=self._proxies.connector(
                 tls_context, limit=self._pool, keepalive_timeout=_KEEP_ALIVE_S
@@ -218,6 +228,7 @@ class Http:
             headers=self._headers,
             timeout=aiohttp.ClientTimeout(total=None),
             auto_decompress=True,
+            requote_redirect_url=False,
             max_line_size=HEADER_BYTES_MAX,
             max_field_size=HEADER_BYTES_MAX,
             max_headers=HEADERS_MAX,
@@ -309,10 +320,11 @@ class Http:
         if status >= HTTPStatus.BAD_REQUEST and content:
             content = self.redact_token(content)
         if status >= HTTPStatus.BAD_REQUEST:
-            headers = self._redacted(headers)
+            headers = self.redact_headers(headers)
         return status, headers, content
 
-    def _redacted(self, headers: Mapping[str, str]) -> dict[str, str]:
+    def redact_headers(self, headers: Mapping[str, str]) -> dict[str, str]:
+        """Apply `redact_token` to each header."""
         return {name: self.redact_token(value.encode()).decode() for name, value in headers.items()}
 
     def redact_token(self, content: bytes) -> bytes:
@@ -331,9 +343,9 @@ class Http:
         """Send a request and return the result of `receive`, which streams the response.
 
         `receive` gets the headers with lower-case names. Raises `StepError` if the response is
-        missing or interrupted.
+        missing or interrupted. A request with a `foreign_url` goes there, without credentials.
         """
-        if self._tokens is None:
+        if self._tokens is None or "foreign_url" in body:
             return await self._exchange(body, call, receive)
         token = await self._access_token(self._tokens, call)
         try:
@@ -374,13 +386,14 @@ class Http:
             body["method"] in SAFE_METHODS and not call.is_once,
             self.base_url,
             self._credential_header,
+            is_foreign="foreign_url" in body,
         )
         if isinstance(body["content"], list) and self._auth and self._auth["type"] == "hmac":
             message = "body: stored content is too large to sign with `auth: {type: hmac}`"
             raise StepError(message, error_class=ErrorClass.DATA)
         data, length = _upload(body["content"], call)
         try:
-            url = URL(self.base_url + body["path"], encoded=True)
+            url = URL(body.get("foreign_url") or self.base_url + body["path"], encoded=True)
             credential_headers = (
                 {"Authorization": f"Bearer {token}"} if token else self._sign(body, url.raw_path_qs)
             )
@@ -407,6 +420,9 @@ class Http:
         except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
             # Must precede the next clause, because certificate errors are also `ValueError`s.
             raise _not_sent_error(f"TLS: {error_text.describe(error)}", state) from None
+        except aiohttp.RedirectClientError:
+            # The error quotes the URL, which may be signed.
+            raise _not_sent_error("a redirect has no valid HTTP URL", state) from None
         except (aiohttp.InvalidURL, ValueError) as error:
             raise _not_sent_error(
                 f"invalid request: {error_text.describe(error)}", state, ErrorClass.DATA
@@ -510,12 +526,30 @@ def _shared_tls_context() -> ssl.SSLContext:
     return create_tls_context(None, None)
 
 
-def _fenced(request_class: type[Any]) -> type[Any]:
+def _fenced(
+    request_class: type[Any], anonymous_tls: ssl.SSLContext, *, requires_tls: bool
+) -> type[Any]:
     import aiohttp
     from yarl import URL
 
     class FencedRequest(request_class):  # type: ignore[misc]  # aiohttp is imported lazily
         """Runs the fencing check after connecting, immediately before the first byte is sent."""
+
+        def __init__(self, method: str, url: URL, **options: Any) -> None:
+            state = _REQUEST_STATE.get()
+            if state.sent:
+                url = URL(foreign_urls.escape_illegal(str(url)), encoded=True)
+                state.is_foreign |= not foreign_urls.is_same_server(state.base_url, str(url))
+            if state.is_foreign:
+                if requires_tls and url.scheme != "https":
+                    raise ValueError(f"{url.origin()} is unencrypted, which `tls: verify` forbids")
+                options["ssl"] = anonymous_tls
+                options["headers"] = {
+                    name: value
+                    for name, value in options["headers"].items()
+                    if name.lower() in foreign_urls.PUBLIC_HEADERS
+                }
+            super().__init__(method, url, **options)
 
         async def send(self, *args: Any, **kwargs: Any) -> Any:
             state = _REQUEST_STATE.get()
@@ -525,7 +559,7 @@ def _fenced(request_class: type[Any]) -> type[Any]:
                 # write.
                 raise aiohttp.ServerDisconnectedError("connection lost")
             if state.credential_header and self.url.origin() != URL(state.base_url).origin():
-                # On a cross-origin redirect, aiohttp removes only `Authorization`.
+                # After an upgrade to HTTPS, aiohttp removes only `Authorization`.
                 self.headers.popall(state.credential_header, None)
             check_outgoing_headers(self.headers, state.credential_header)
             self.check_peer(args[0])

@@ -20,14 +20,16 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.partial_download import PartialFile
+from molecule.connectors.http import foreign_urls
 from molecule.connectors.http.connector import Http, read_at_most
-from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, status_error
+from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, rejects_password, status_error
+from molecule.connectors.http.json_api import reclassified
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.payload import encode_value
-from molecule.model.errors import StepError
+from molecule.model.errors import InvalidConfig, StepError
 
 if TYPE_CHECKING:
     from molecule.connectors.http.connector import HttpResponse
@@ -47,6 +49,11 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
         summary="Download a response of any size to a file.",
         fields={
             **REQUEST_HEAD_FIELDS,
+            "url": Field.template(
+                "URL that an API returned, to request unchanged instead of `path` and `query`. A "
+                "URL outside `base_url` gets none of the connection's credentials.",
+                required=False,
+            ),
             "to_connection": Field.text("Name of the `file` connection to write to."),
             "to": Field.template("Path of the file, relative to the root of `to_connection`."),
             "sha256": Field.template(
@@ -111,6 +118,9 @@ class HttpDownload:
 
     def __init__(self, config: Config) -> None:
         self._head = RequestHead(config)
+        self._url = config.optional_template("url")
+        if self._url and (config.template("path").shape != "/" or config.template("query").shape):
+            raise InvalidConfig("url: cannot be combined with `path` or `query`")
         self._to = config.template("to")
         self._sha256 = config.optional_template("sha256")
         self._bytes_max = config.integer("bytes_max")
@@ -119,7 +129,12 @@ class HttpDownload:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the path, headers, destination and expected checksum."""
-        path = self._head.path(document, context.names)
+        if self._url is None:
+            shown = self._head.path(document, context.names)
+            source = {"path": shown}
+        else:
+            source = {"url": foreign_urls.checked_url(self._url.text(document, context.names))}
+            shown = foreign_urls.displayed(source["url"])
         to = self._to.text(document, context.names)
         check_name(to)
         expected = ""
@@ -131,14 +146,14 @@ class HttpDownload:
                 )
         headers = self._head.headers(document, context.names)
         return Request(
-            f"GET {path} to {to}",
-            {"path": path, "headers": headers, "to": to, "sha256": expected},
+            f"GET {shown} to {to}",
+            {**source, "headers": headers, "to": to, "sha256": expected},
         )
 
     def file_output(self, request: Request) -> FileOutput:
         """Return the destination, with the checksum or the request standing for its content."""
         body = request.body
-        source = body["sha256"] or [body["path"], body["headers"]]
+        source = body["sha256"] or [body.get("url") or body["path"], body["headers"]]
         return FileOutput(body["to"], encode_value(source))
 
     async def perform(
@@ -173,9 +188,11 @@ class HttpDownload:
         headers = {"Accept-Encoding": "identity", **request.body["headers"]}
         if part.size_bytes:
             headers |= {"Range": f"bytes={part.size_bytes}-", "If-Range": part.version}
+        url = request.body.get("url")
+        source = foreign_urls.locate(http.base_url, url) if url else {"path": request.body["path"]}
         get_request = {
             "method": "GET",
-            "path": request.body["path"],
+            **source,
             "headers": headers,
             "content": None,
             "redirects": self._redirects,
@@ -215,14 +232,37 @@ class HttpDownload:
                 part, "the server's content is shorter than the part already downloaded"
             )
         else:
-            error_body = http.redact_token(await read_at_most(response, ERROR_BYTES_MAX + 1))
-            raise status_error(request, response.status, headers, error_body)
+            raise await self._status_error(http, response, headers, request)
         if part.size_bytes + (response.content_length or 0) > self._bytes_max:
             raise await self._discard_too_large(part)
         await self._stream_to_file(response, part)
         if total is not None and part.size_bytes < total:
             message = f"incomplete download: {part.size_bytes} of {total} bytes arrived"
             raise StepError(message, error_class=ErrorClass.TRANSIENT_UNKNOWN, error_code="cut_off")
+
+    async def _status_error(
+        self, http: Http, response: "HttpResponse", headers: dict[str, str], request: Request
+    ) -> StepError:
+        """Return the error for a response, which may echo the signature of its URL."""
+        content = http.redact_token(await read_at_most(response, ERROR_BYTES_MAX + 1))
+        headers = http.redact_headers(headers)
+        if self._url or response.history:
+            url = str(getattr(response, "url", request.body["path"]))
+            text = foreign_urls.without_signature(content.decode(errors="surrogateescape"), url)
+            content = text.encode(errors="surrogateescape")
+            headers = {
+                name: foreign_urls.without_signature(value, url) for name, value in headers.items()
+            }
+        is_own = "foreign_url" not in request.body and not response.history
+        login_rejected = is_own and rejects_password(http, response.status)
+        error = status_error(
+            request, response.status, headers, content, login_rejected=login_rejected
+        )
+        is_redirect = response.status in range(300, 400) and "location" in headers
+        advice = "; set `follow_redirects: true`" if is_redirect else ""
+        return reclassified(
+            error, error.message + advice, f"http_{response.status}", error.error_class
+        )
 
     async def _stream_to_file(self, response: "HttpResponse", part: PartialFile) -> None:
         buffer = bytearray()

@@ -4,6 +4,7 @@ import html
 import re
 from collections.abc import Iterator, Mapping
 from email.utils import parsedate_to_datetime
+from http import HTTPStatus
 from typing import Any, Final
 
 from molecule.component.contract import Request
@@ -16,6 +17,8 @@ from molecule.model.errors import StepError
 
 ERROR_BYTES_MAX: Final = 256 * 1024
 """The largest body that `$error` holds in full. Checkpoints and dead letters store `$error`."""
+BODY_ERROR: Final = "error_in_body"
+"""The code of a refusal that has a success status."""
 _FORBIDDEN: Final = 403
 _TOO_MANY_REQUESTS: Final = 429
 _UNAVAILABLE: Final = 503
@@ -35,6 +38,7 @@ _MESSAGE_KEYS: Final = frozenset(
     | {"errormessages", "errors", "message", "msg", "reason", "title"}
 )
 _SOAP_FAULT: Final = re.compile(r"<(?:[\w.-]{1,40}:)?Fault[\s>]")
+_WEB_PAGE: Final = re.compile(rb"\s*<(?:!doctype html|html)", re.IGNORECASE)
 _CDATA: Final = re.compile(r"<!\[CDATA\[|\]\]>")
 _MARKUP: Final = re.compile(r"<(script|style)\b.*?(?:</\1>|\Z)|<[^<>]*>", re.DOTALL | re.IGNORECASE)
 
@@ -50,7 +54,13 @@ def client_status_error(
         content or b"",
         treat_503_as_definite=client.treat_503_as_definite,
         bytes_max=client.response_bytes_max,
+        login_rejected=rejects_password(client, status),
     )
+
+
+def rejects_password(client: Http, status: int) -> bool:
+    """Return whether repeating a request with this status could lock the connection's account."""
+    return status == HTTPStatus.UNAUTHORIZED and client.sends_password
 
 
 def status_error(
@@ -61,6 +71,7 @@ def status_error(
     *,
     treat_503_as_definite: bool = False,
     bytes_max: int = ERROR_BYTES_MAX,
+    login_rejected: bool = False,
 ) -> StepError:
     """Return the `StepError` for an unsuccessful HTTP status.
 
@@ -87,13 +98,25 @@ def status_error(
         error_class = ErrorClass.PERMANENT
     details = _details(status, headers, content, min(bytes_max, ERROR_BYTES_MAX))
     return StepError(
-        f"{request.target} -> {status} {_summary(details['body'])}".rstrip(),
+        f"{request.target} -> {status} {summarize(details['body'])}".rstrip(),
         error_class=error_class,
-        error_code=f"http_{status}",
+        error_code=BODY_ERROR if status in range(200, 300) else f"http_{status}",
         status=status,
         response=details,
         retry_after_ms=_retry_after_ms(headers),
+        **({"login_rejected": True} if login_rejected else {}),
     )
+
+
+def check_not_web_page(target: str, status: int, content: bytes) -> None:
+    """Raise `StepError` if a write to a JSON API got a web page, such as a gateway's sign-in."""
+    if status == HTTPStatus.OK and _WEB_PAGE.match(content):
+        raise StepError(
+            f"{target} -> {status}, but the response is a web page and does not confirm the write; "
+            "check the connection's `base_url` and `auth`",
+            error_class=ErrorClass.TRANSIENT_UNKNOWN,
+            error_code="unreadable_response",
+        )
 
 
 def _retry_after_ms(headers: Mapping[str, str]) -> int:
@@ -136,7 +159,7 @@ def _is_too_deep(value: Any, levels: int) -> bool:
     return levels == 0 or any(_is_too_deep(item, levels - 1) for item in items)
 
 
-def _summary(body: Any) -> str:
+def summarize(body: Any) -> str:
     """Return the part of an error body that is most likely to explain the error, on one line."""
     if body is None:
         return ""

@@ -141,7 +141,17 @@ class JsonApi(Http):
                 error_class=ErrorClass.LIMIT,
                 error_code="response_bytes_max",
             )
-        return Response(headers, content or b"", status, is_too_large=content is None)
+        response = Response(headers, content or b"", status, is_too_large=content is None)
+        if self.is_refusal(request, response):
+            raise self.response_error(
+                request, status, self.redact_headers(headers), self.redact_token(response.content)
+            )
+        return response
+
+    def is_refusal(self, request: Request, response: Response) -> bool:
+        """Return whether a response reports an error although it has a success status."""
+        del request, response
+        return False
 
     async def stream(
         self,
@@ -158,7 +168,9 @@ class JsonApi(Http):
             if response.status in range(200, 300):
                 return await consume(response.content.iter_any())
             content = self.redact_token(await read_at_most(response, ERROR_BYTES_MAX + 1))
-            raise self.response_error(request, response.status, self._redacted(headers), content)
+            raise self.response_error(
+                request, response.status, self.redact_headers(headers), content
+            )
 
         return await self.exchange(_message(request, "*/*"), call, receive)
 

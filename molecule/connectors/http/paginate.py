@@ -12,7 +12,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
-from urllib.parse import SplitResult, unquote, urldefrag, urljoin, urlsplit
+from urllib.parse import unquote, urldefrag, urljoin, urlsplit
 
 import orjson
 
@@ -20,14 +20,17 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.http import body_errors
 from molecule.connectors.http.connector import Http
-from molecule.connectors.http.error_responses import status_error
+from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
+from molecule.connectors.http.foreign_urls import origin
 from molecule.connectors.http.messages import (
     REQUEST_HEAD_FIELDS,
     RequestHead,
     sanitize_path,
     with_query,
 )
+from molecule.connectors.http.protocol_errors import Refusal
 from molecule.connectors.http.request_bodies import BodyEncoder
 from molecule.connectors.http.response_bodies import parse_body_async
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
@@ -45,7 +48,8 @@ _EXPONENT: Final = re.compile(rb"e\+?[0-9]+[,}\]]")
 _PLAIN_JSON: Final = orjson.OPT_STRICT_INTEGER | orjson.OPT_PASSTHROUGH_SUBCLASS
 _LINK: Final = re.compile(r"<([^>]*)>([^<]*)")
 _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNORECASE)
-_PORTS: Final = {"http": 80, "https": 443}
+_FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
+_ERROR_KEYS: Final = ("error", "errors")
 _Page = dict[str, Any]
 """The request for one page, with the totals of the `pages`, `items` and `bytes` before it."""
 _COUNTED: Final = {"page": "pages", "offset": "items"}
@@ -115,6 +119,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
                 minimum=1,
                 maximum=_PAGES_MAX,
             ),
+            **body_errors.FIELDS,
         },
         effect=None,
         connection=True,
@@ -170,9 +175,10 @@ class HttpPaginate:
         self._body = config.optional_template("body")
         self._encoder = BodyEncoder()
         self._by = config.text("by")
-        self._next = config.optional_expression("next")
-        self._more = config.optional_expression("more")
-        self._items = config.optional_expression("items")
+        self._next = body_errors.body_expression(config, "next", "page")
+        self._more = body_errors.body_expression(config, "more", "page")
+        self._items = body_errors.body_expression(config, "items", "page")
+        self._errors = body_errors.BodyCheck.read(config)
         is_offset = self._by == "offset"
         self._parameter = config.optional_text("parameter") or ("offset" if is_offset else "page")
         self._first = config.integer("first") if config.has("first") else 0 if is_offset else 1
@@ -186,12 +192,6 @@ class HttpPaginate:
             raise InvalidConfig(
                 "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
             )
-        for expression in (self._next, self._more, self._items):
-            if expression is not None and expression.program.names:
-                name = expression.program.names[0]
-                raise InvalidConfig(
-                    f"{expression.field}: can refer only to the page body, not to ${name}"
-                )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
@@ -218,16 +218,22 @@ class HttpPaginate:
         if "value" in page:
             content, headers = self._encoder.encode(page["value"], page["headers"])
             sent = {**page, "content": content, "headers": headers}
-        response_headers, received = await self._fetch_page(
-            client, Request(request.target, sent), call
-        )
+        request = Request(request.target, sent)
+        response = await self._fetch_page(client, request, call)
+        _, response_headers, received = response
         size = page.get("bytes", 0) + len(received)
         if size > _BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
         body = await parse_body_async(received, response_headers)
+        await self._errors.check(client, request, response, body)
         items = await self._extract_items(body, names)
+        if not items and self._errors.detects and _holds_only_error(body):
+            refusal = Refusal(BODY_ERROR, summarize(body))
+            raise body_errors.refusal_error(client, request, response, refusal)
+        if items is None:
+            raise self._no_list_error(client.redact_token(summarize(body).encode()).decode())
         pages, count = page.get("pages", 0) + 1, page.get("items", 0) + len(items)
         page = {**page, "pages": pages, "items": count, "bytes": size}
         detail = f"{pages} pages, {count} documents"
@@ -244,33 +250,35 @@ class HttpPaginate:
 
     async def _fetch_page(
         self, client: Http, request: Request, call: CallContext
-    ) -> tuple[Mapping[str, str], bytes]:
+    ) -> body_errors.RawResponse:
         status, headers, content = await client.send(request.body, call)
         if status not in range(200, 300):
-            raise status_error(
-                request, status, headers, content or b"", bytes_max=client.response_bytes_max
-            )
+            raise client_status_error(client, request, status, headers, content)
         if content is None:
             limit_text = f"{client.response_bytes_max} bytes (response_bytes_max)"
             raise _limit_error(
                 f"{request.target}: the page is larger than {limit_text}", "response_bytes_max"
             )
-        return headers, content
+        return status, headers, content
 
-    async def _extract_items(self, body: Any, names: Names) -> list[Any]:
+    async def _extract_items(self, body: Any, names: Names) -> list[Any] | None:
+        """Return the items of a page, or None if it has no list."""
         if self._items is None:
-            if not isinstance(body, list):
-                raise data_error(
-                    "items: the page is not a list; set `items` to the expression that selects it"
-                )
-            return body
+            return body if isinstance(body, list) else None
         items = await _evaluate(self._items, body, names)
         if items is NOTHING or items is None:
-            hint = "use $list(...) to treat a missing value as an empty list"
-            raise data_error(
-                f"items: {self._items.source} returned no value; {hint}", field="items"
-            )
+            return [] if _crosses_empty_list(self._items.source, body) else None
         return items if isinstance(items, list) else [items]
+
+    def _no_list_error(self, page: str) -> StepError:
+        problem = (
+            f"{self._items.source} returned no value" if self._items else "the page is not a list"
+        )
+        return data_error(
+            f"items: {problem}; set `items` to the expression that selects the list, or `error_if` "
+            f"if this page reports an error: {page}",
+            field="items",
+        )
 
     async def _has_more(self, body: Any, names: Names) -> bool:
         if self._more is None:
@@ -307,6 +315,32 @@ class HttpPaginate:
         if self._is_in_body:
             return {**page, "value": _set_field(page["value"], self._parameter.split("."), value)}
         return {**page, "path": _set_query_parameter(page["path"], self._parameter, str(value))}
+
+
+def _crosses_empty_list(path: str, value: Any) -> bool:
+    """Return whether a path such as `edges.node` has no value because a list on it is empty."""
+    if not _FIELD_PATH.fullmatch(path):
+        return False
+    for name in path.split("."):
+        if isinstance(value, dict):
+            value = value.get(name)
+    return isinstance(value, list) and not value
+
+
+def _holds_only_error(body: Any) -> bool:
+    """Return whether a page without items reports a failure, instead of being the last one."""
+    if not isinstance(body, dict):
+        return False
+    if body.get("ok") is False or body.get("success") is False or body.get("status") == "error":
+        return True
+    others = {name: value for name, value in body.items() if name not in _ERROR_KEYS}
+    return any(map(body.get, _ERROR_KEYS)) and not _has_list(others)
+
+
+def _has_list(value: Any) -> bool:
+    if isinstance(value, dict):
+        return any(map(_has_list, value.values()))
+    return isinstance(value, list)
 
 
 def _request_for(page: _Page) -> Request:
@@ -376,7 +410,7 @@ def relative_path(base_url: str, path: str, address: str) -> str:
     base = urlsplit(base_url)
     try:
         resolved = urlsplit(urldefrag(urljoin(base_url + path, address)).url)
-        is_same_origin = _origin(resolved) == _origin(base)
+        is_same_origin = origin(resolved) == origin(base)
     except ValueError:
         is_same_origin = False
     if not is_same_origin or not f"{resolved.path}/".startswith(f"{base.path}/"):
@@ -387,10 +421,6 @@ def relative_path(base_url: str, path: str, address: str) -> str:
         )
     relative = resolved.path.removeprefix(base.path) or "/"
     return sanitize_path(f"{relative}?{resolved.query}" if resolved.query else relative)
-
-
-def _origin(parts: SplitResult) -> tuple[str, str | None, int | None]:
-    return parts.scheme, parts.hostname, parts.port or _PORTS.get(parts.scheme)
 
 
 def _limit_error(message: str, code: str) -> StepError:

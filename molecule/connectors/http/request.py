@@ -10,7 +10,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.http import request_bodies
+from molecule.connectors.http import body_errors, request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import client_status_error
@@ -62,6 +62,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 "or `any`."
             ),
             "follow_redirects": Field.boolean("Follow HTTP redirects."),
+            **body_errors.FIELDS,
         },
         effect=None,
         connection=True,
@@ -72,7 +73,8 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
             "read, the response has `Retry-After` or `treat_503_as_definite` is set. "
             "transient.unknown: timeout or reset after sending, 408, other 5xx except "
             "501 and 505, or, for a write, a status from 301 to 303 or any failure after "
-            "such a redirect. permanent: all other statuses. limit: response too large."
+            "such a redirect. permanent: all other statuses, or an error in the body. "
+            "limit: response too large."
         ),
         across_failover=(
             "Reads are resent, as are PUT and DELETE with the same body and "
@@ -119,6 +121,8 @@ class HttpRequest:
         self._accepted = _read_statuses(config.anything("accept_status"))
         self._redirects = config.boolean("follow_redirects")
         self._in_verify = config.in_verify
+        takes_any_response = self._in_verify or config.anything("accept_status") == "any"
+        self._errors = body_errors.BodyCheck.read(config, may_detect=not takes_any_response)
         self.effect = (
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )
@@ -170,6 +174,8 @@ class HttpRequest:
                 raise StepError(
                     too_large, error_class=ErrorClass.LIMIT, error_code="response_bytes_max"
                 )
+            if is_success and self._errors.is_declared:
+                raise body_errors.unchecked_error(request, status, too_large)
             content, detail = b"", f"{detail}: {too_large}"
         format_ = self._format_of(headers)
         if is_read and is_success:
@@ -178,6 +184,8 @@ class HttpRequest:
             # A write has taken effect, so neither a malformed response nor a timeout during parsing
             # may fail the step.
             body = parse_body(content, headers, strict=False, format_=format_)
+        if is_success:
+            await self._errors.check(client, request, (status, headers, content), body)
         result = self._result(status, headers, body)
         return Reply((result,), detail, may_quote_secrets=not is_success)
 

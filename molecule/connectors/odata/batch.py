@@ -4,7 +4,14 @@ from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
+from molecule.component.contract import (
+    CallContext,
+    FailedRecord,
+    Receipt,
+    Reply,
+    Request,
+    StepContext,
+)
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.odata import multipart, urls
@@ -12,7 +19,12 @@ from molecule.connectors.odata.connector import OData
 from molecule.connectors.odata.resource import COMMON_FIELDS, ERRORS, Resource
 from molecule.connectors.odata.responses import Response, response_error, write_result
 from molecule.connectors.odata.values import ETAG
-from molecule.connectors.odata.writes import UPDATE_METHODS, encode_entity, read_if_updated
+from molecule.connectors.odata.writes import (
+    UPDATE_METHODS,
+    encode_entity,
+    read_if_updated,
+    with_content_type,
+)
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -112,12 +124,14 @@ class ODataBatch:
                 errors[position] = error
         responses = await self._send(client, writes, request, call) if writes else []
         results: list[Any] = [None] * len(records)
+        repeated = 0
         for write, response in zip(writes, responses, strict=False):
             if response.is_success:
                 types = self.resource.types
                 results[write.position] = write_result(response, client.version, types)
             elif call.may_repeat and await self._was_applied(client, write, response, call):
                 results[write.position] = {}
+                repeated += 1
             else:
                 errors[write.position] = response_error(write.method, write.path, response)
         for write in writes[len(responses) :]:
@@ -131,12 +145,13 @@ class ODataBatch:
             for position, error in sorted(errors.items())
         )
         detail = f"{len(records) - len(failed)} records written, {len(failed)} rejected"
-        return Reply((results,), detail, failed_records=failed)
+        receipt = Receipt(len(records), len(records) - len(failed) - repeated, repeated)
+        return Reply((results,), detail, failed_records=failed, receipt=receipt)
 
     def _write(self, position: int, record: Any, version: int, request: Request) -> _Write:
         if not isinstance(record, dict):
             raise data_error(f"a record must be a map of properties, got {format_value(record)}")
-        headers = {"Accept": "application/json", "Content-Type": "application/json"}
+        headers = {"Accept": "application/json"}
         if self._action == "create":
             method, path = "POST", self.resource.path({}, version)
             headers["Prefer"] = "return=representation"
@@ -150,9 +165,11 @@ class ODataBatch:
             if not headers["If-Match"].isprintable():
                 raise data_error(f"{ETAG}: must not contain control characters")
         entity = {name: value for name, value in record.items() if name not in self._key_properties}
-        content = b"" if method == "DELETE" else encode_entity(entity, self.resource.types, version)
+        content, content_type = b"", "application/json"
+        if method != "DELETE":
+            content, content_type = encode_entity(entity, self.resource.types, version)
         # Services do not apply the headers of a batch to the requests in it.
-        headers |= request.body["headers"]
+        headers |= with_content_type(request.body["headers"], content_type)
         part = multipart.request_part(position + 1, method, path, headers, content)
         return _Write(position, method, path, entity, part)
 

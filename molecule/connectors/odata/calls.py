@@ -22,7 +22,7 @@ from molecule.connectors.odata.resource import (
 )
 from molecule.connectors.odata.responses import read_result
 from molecule.connectors.odata.values import is_v2_list, literal, to_wire
-from molecule.connectors.odata.writes import encode_entity, write_reply
+from molecule.connectors.odata.writes import send_entity, write_reply
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -133,12 +133,14 @@ class ODataAction(_Call):
 
     async def perform(self, client: OData, request: Request, call: CallContext) -> Reply:
         """Send the parameters in the body, or in the URL for OData v2."""
-        body, content = request.body, None
+        body, types = request.body, self.resource.types
         path = self._path(body, client.version)
+        headers = {"If-Match": "*", **body["headers"]} if "key" in body else body["headers"]
         if client.version == 2:
             path = urls.with_options(path, self._literals(body, 2))
+            response = await client.request("POST", path, call, headers=headers)
         else:
-            content = encode_entity(body["parameters"], self.resource.types, 4)
-        headers = {"If-Match": "*", **body["headers"]} if "key" in body else body["headers"]
-        response = await client.request("POST", path, call, headers=headers, content=content)
-        return write_reply(client, "POST", path, response, self.resource.types)
+            response = await send_entity(
+                client, "POST", path, call, headers=headers, entity=body["parameters"], types=types
+            )
+        return write_reply(client, "POST", path, response, types)

@@ -11,10 +11,17 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import Example, Field
 from molecule.connectors.http.connector import SAFE_METHODS, SPEC, Http
+from molecule.connectors.http.error_responses import rejects_password
 from molecule.connectors.http.json_api import standalone_call
 from molecule.connectors.http.response_bodies import parse_body_async
-from molecule.connectors.odata.responses import Response, not_odata, response_error
+from molecule.connectors.odata.responses import (
+    Response,
+    is_interrupted_page,
+    not_odata,
+    response_error,
+)
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
@@ -80,13 +87,21 @@ class OData(Http):
         body = await parse_body_async(response.content, response.headers)
         if response.content and not isinstance(body, dict):
             raise not_odata(self.version)
+        if body and is_interrupted_page(body):
+            error = lossless_json.dumps({"error": body["error"]})
+            raise response_error("GET", path, replace(response, content=error))
         return body or {}, response.headers
 
     def check(self, method: str, path: str, response: Response) -> None:
         """Raise the `StepError` of an unsuccessful response."""
         if not response.is_success:
+            response = replace(response, content=self.redact_token(response.content or b""))
             raise response_error(
-                method, path, response, treat_503_as_definite=self.treat_503_as_definite
+                method,
+                path,
+                response,
+                treat_503_as_definite=self.treat_503_as_definite,
+                login_rejected=rejects_password(self, response.status),
             )
 
     async def request(
@@ -126,7 +141,8 @@ class OData(Http):
         self, method: str, path: str, headers: Mapping[str, str], content: bytes | None
     ) -> dict[str, Any]:
         defaults = {"Accept": "application/json", **_VERSION_HEADERS[self.version]}
-        if content is not None:
+        # SAP CAP ignores the parameters in the URL of an empty POST that has another type.
+        if content is not None or method == "POST":
             defaults["Content-Type"] = "application/json"
         merged = {name.lower(): value for name, value in (*defaults.items(), *headers.items())}
         return {

@@ -4,6 +4,7 @@ import html
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Any, Final
 
 from molecule.component.contract import Request
@@ -15,6 +16,7 @@ from molecule.model.errors import StepError
 
 _MESSAGE_LENGTH_MAX: Final = 600
 _XML_FIELD: Final = re.compile(r"<(?:\w{1,20}:)?(code|message)(?:\s[^<>]{0,200})?>([^<]*)<")
+_ERROR_START: Final = re.compile(rb'\s*\{\s*"(?:odata\.)?error"\s*:\s*\{')
 _ADVICE: Final = {
     401: "check the connection's `auth` and `credential`",
     403: "check that the connection's user is authorized for this service",
@@ -35,8 +37,18 @@ class Response:
 
     @property
     def is_success(self) -> bool:
-        """True for a 2xx status."""
-        return self.status in range(200, 300)
+        """True for a 2xx status, unless the body is nothing but an OData error."""
+        if self.status not in range(200, 300):
+            return False
+        body = self.lenient_body() if _ERROR_START.match(self.content or b"") else None
+        return not (isinstance(body, dict) and len(body) == 1 and _has_error(body))
+
+    @property
+    def rejects_quoted_numbers(self) -> bool:
+        """True if the service refused a request because of `IEEE754Compatible=true`."""
+        return self.status == HTTPStatus.UNSUPPORTED_MEDIA_TYPE or (
+            self.status == HTTPStatus.BAD_REQUEST and b"IEEE754Compatible" in (self.content or b"")
+        )
 
     def lenient_body(self) -> Any:
         """Return the parsed body, or its text if it is not JSON."""
@@ -73,6 +85,18 @@ def read_page(body: Any, version: int) -> Page:
     return Page(entities, next_link, delta_link)
 
 
+def is_interrupted_page(body: Mapping[str, Any]) -> bool:
+    """Return whether the service appended an error to a collection that it had started to send."""
+    names = {name for name in body if not name.startswith("@")}
+    is_page = names == {"value", "error"} and isinstance(body["value"], list)
+    return (is_page or names == {"d", "error"}) and _has_error(body)
+
+
+def _has_error(body: Mapping[str, Any]) -> bool:
+    problem = read_error(body)
+    return bool(problem and problem["message"])
+
+
 def read_result(body: Any, headers: Mapping[str, str], version: int, types: Types) -> Any:
     """Return the entity or other value in a response body."""
     content = _unwrap(body, version)
@@ -104,7 +128,12 @@ def not_odata(version: int) -> StepError:
 
 
 def response_error(
-    method: str, path: str, response: Response, *, treat_503_as_definite: bool = False
+    method: str,
+    path: str,
+    response: Response,
+    *,
+    treat_503_as_definite: bool = False,
+    login_rejected: bool = False,
 ) -> StepError:
     """Return the `http` connector's error, with the service's own error in `$error.odata`."""
     target = f"{method} {path}"
@@ -115,18 +144,32 @@ def response_error(
         headers,
         response.content or b"",
         treat_503_as_definite=treat_503_as_definite,
+        login_rejected=login_rejected,
     )
     facts: dict[str, Any] = dict(error.facts)
     message = error.message
     if problem := read_error(facts["response"]["body"]):
         facts["response"] = {**facts["response"], "odata": problem}
-        reasons = [problem["message"], *(detail["message"] for detail in problem["details"])]
-        summary = " ".join("; ".join(filter(None, dict.fromkeys(reasons))).split())
+        reasons = _reasons([problem, *problem["details"]])
+        summary = " ".join("; ".join(reasons).split())
         code = f" ({problem['code']})" if problem["code"] else ""
         message = f"{target} -> {response.status} {summary[:_MESSAGE_LENGTH_MAX]}{code}"
     if response.status in _ADVICE:
         message = f"{message}; {_ADVICE[response.status]}"
+    elif response.status == HTTPStatus.BAD_REQUEST and response.rejects_quoted_numbers:
+        message = f"{message}; list every Int64 and Decimal property in `types`"
     return StepError(message, error_class=error.error_class, error_code=error.error_code, **facts)
+
+
+def _reasons(problems: list[dict[str, Any]]) -> list[str]:
+    """Return each distinct message, after the properties that it concerns."""
+    targets: dict[str, dict[str, None]] = {one["message"]: {} for one in problems}
+    for one in problems:
+        if one["target"]:
+            targets[one["message"]][one["target"]] = None
+    return [
+        f"{', '.join(names)}: {text}" if names else text for text, names in targets.items() if text
+    ]
 
 
 def read_error(body: Any) -> dict[str, Any] | None:

@@ -11,7 +11,7 @@ from molecule.component.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.template import format_scalar
 from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 ETAG: Final = "_etag"
 NEXT_LINK: Final = "@odata.nextLink"
@@ -102,6 +102,31 @@ def to_wire(value: Any, types: Types, version: int, path: str = "") -> Any:
         offset = "+0000" if type_ == "DateTimeOffset" else ""
         return f"/Date({(instant - _EPOCH) // timedelta(milliseconds=1)}{offset})/"
     return value
+
+
+def has_long_number(value: Any) -> bool:
+    """Return whether a service that parses JSON numbers as doubles would round part of a body."""
+    if isinstance(value, dict | list):
+        return any(map(has_long_number, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, ExactNumber) or (
+        isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX
+    )
+
+
+def quote_numbers(value: Any, types: Types, path: str = "") -> Any:
+    """Return a result of `to_wire` with each `Int64` and `Decimal` as a string.
+
+    A long number without a declared type must have one of these two.
+    """
+    if isinstance(value, dict):
+        return {
+            name: quote_numbers(item, types, _child(path, name)) for name, item in value.items()
+        }
+    if isinstance(value, list):
+        return [quote_numbers(item, types, path) for item in value]
+    type_ = types.get(path, "") or ("Decimal" if has_long_number(value) else "")
+    is_quoted = value is not None and type_ in ("Int64", "Decimal")
+    return _number(value, type_, path) if is_quoted else value
 
 
 def without_envelopes(path: str) -> str:

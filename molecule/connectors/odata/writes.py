@@ -10,6 +10,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.http.error_responses import check_not_web_page
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
 from molecule.connectors.odata.resource import (
@@ -21,7 +22,7 @@ from molecule.connectors.odata.resource import (
     Resource,
 )
 from molecule.connectors.odata.responses import Response, read_result, write_result
-from molecule.connectors.odata.values import Types, to_wire
+from molecule.connectors.odata.values import Types, has_long_number, quote_numbers, to_wire
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -30,16 +31,51 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 
 UPDATE_METHODS: Final = {2: "MERGE", 4: "PATCH"}
+_JSON: Final = "application/json"
+_QUOTED_JSON: Final = "application/json;IEEE754Compatible=true"
 _BODY: Final = Field.template("Properties to write. Defaults to the document.", required=False)
 _MISSING: Final = (HTTPStatus.NOT_FOUND, HTTPStatus.PRECONDITION_FAILED)
 """The statuses with which services reject `If-Match: *` for an entity that does not exist."""
 
 
-def encode_entity(entity: Any, types: Types, version: int) -> bytes:
-    """Return the JSON of an entity. Raises a data error if a value does not fit its type."""
+def encode_entity(entity: Any, types: Types, version: int) -> tuple[bytes, str]:
+    """Return an entity's JSON and content type. Raises a data error for a wrongly typed value."""
     if not isinstance(entity, dict):
         raise data_error(f"body: must be a map of properties, got {format_value(entity)}")
-    return lossless_json.dumps(to_wire(entity, types, version))
+    wire = to_wire(entity, types, version)
+    if not has_long_number(wire):
+        return lossless_json.dumps(wire), _JSON
+    return lossless_json.dumps(quote_numbers(wire, types)), _QUOTED_JSON if version == 4 else _JSON
+
+
+async def send_entity(
+    client: OData,
+    method: str,
+    path: str,
+    call: CallContext,
+    *,
+    headers: Mapping[str, str],
+    entity: Any,
+    types: Types,
+) -> Response:
+    """Send an entity or the parameters of an action, with every digit of their numbers."""
+    content, content_type = encode_entity(entity, types, client.version)
+    typed = with_content_type(headers, content_type)
+    response = await client.request(method, path, call, headers=typed, content=content)
+    if content_type == _JSON or not response.rejects_quoted_numbers:
+        return response
+    # Microsoft's services refuse a mix of quoted and bare decimals, and read bare ones exactly.
+    content = lossless_json.dumps(to_wire(entity, types, client.version))
+    call = replace(call, effect_key=EffectKey(f"{call.effect_key}.bare"))
+    return await client.request(method, path, call, headers=headers, content=content)
+
+
+def with_content_type(headers: Mapping[str, str], content_type: str) -> dict[str, str]:
+    """Add a content type from `encode_entity`, or only its parameter if the step has its own."""
+    name = next((name for name in headers if name.lower() == "content-type"), "Content-Type")
+    own = headers.get(name, _JSON)
+    parameter = "" if "ieee754compatible" in own.lower() else content_type.removeprefix(_JSON)
+    return {**headers, name: own + parameter}
 
 
 class _EntityWrite:
@@ -61,19 +97,33 @@ class _EntityWrite:
 
     async def _post(self, client: OData, body: Mapping[str, Any], call: CallContext) -> Reply:
         path = self.resource.path({}, client.version)
-        content = encode_entity(body["entity"], self.resource.types, client.version)
         headers = {"Prefer": "return=representation", **body["headers"]}
-        response = await client.request("POST", path, call, headers=headers, content=content)
+        response = await send_entity(
+            client,
+            "POST",
+            path,
+            call,
+            headers=headers,
+            entity=body["entity"],
+            types=self.resource.types,
+        )
         return write_reply(client, "POST", path, response, self.resource.types)
 
     async def _patch(
         self, client: OData, body: Mapping[str, Any], call: CallContext
     ) -> tuple[str, str, Response]:
         method, path = UPDATE_METHODS[client.version], self.resource.path(body, client.version)
-        content = encode_entity(body["entity"], self.resource.types, client.version)
         # Without `If-Match`, Dynamics would create a missing entity and SAP would respond with 428.
         headers = {"If-Match": "*", **body["headers"]}
-        response = await client.request(method, path, call, headers=headers, content=content)
+        response = await send_entity(
+            client,
+            method,
+            path,
+            call,
+            headers=headers,
+            entity=body["entity"],
+            types=self.resource.types,
+        )
         return method, path, response
 
 
@@ -259,6 +309,7 @@ class ODataDelete:
 def write_reply(client: OData, method: str, path: str, response: Response, types: Types) -> Reply:
     """Return the reply to a write, or raise its error."""
     client.check(method, path, response)
+    check_not_web_page(f"{method} {path}", response.status, response.content or b"")
     result = write_result(response, client.version, types)
     return Reply((result,), f"{method} {path} -> {response.status}")
 

@@ -9,6 +9,7 @@ from molecule.component.contract import CallContext, Operation, Reply, Request, 
 from molecule.component.imported_api import ApiOperation
 from molecule.component.registry import spec_of
 from molecule.component.spec import Field, Spec
+from molecule.connectors.http import body_errors
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.request import HttpRequest
@@ -36,9 +37,13 @@ OPTION_NAMES: Final = frozenset({*_REQUEST_OPTIONS, *_PAGE_OPTIONS, *_HEAD_FIELD
 
 
 @cache
-def spec(*, may_paginate: bool) -> Spec:
-    """Return the options that a step has in addition to its operation's inputs."""
+def spec(*, may_paginate: bool, shadowed: frozenset[str] = frozenset()) -> Spec:
+    """Return the options that a step has in addition to its operation's inputs.
+
+    `shadowed` names the options of `body_errors` that give way to inputs with the same names.
+    """
     fields = _HEAD_FIELDS | {name: _REQUEST.fields[name] for name in _REQUEST_OPTIONS}
+    fields |= {name: one for name, one in body_errors.FIELDS.items() if name not in shadowed}
     if may_paginate:
         fields |= {name: _PAGINATE.fields[source] for name, source in _PAGE_OPTIONS.items()}
         fields["paginate"] = Field.choice(
@@ -62,6 +67,8 @@ def build(operation: ApiOperation, config: Config) -> Operation:
         "headers": config.template("headers"),
         "body": config.optional_template(BODY) if BODY in config else None,
     }
+    for name, default in body_errors.DEFAULTS.items():
+        values[name] = default if name in operation.inputs else config.anything(name)
     if config.has("paginate"):
         return _Pages(operation, config, values)
     for name in _PAGE_OPTIONS.keys() - {"pages_max"}:

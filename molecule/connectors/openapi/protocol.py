@@ -8,6 +8,7 @@ from molecule.component.contract import Operation
 from molecule.component.imported_api import Api, ApiOperation, Description, ImportResult
 from molecule.component.registry import api_protocol
 from molecule.component.spec import Spec
+from molecule.connectors.http import body_errors
 from molecule.connectors.openapi import importer
 from molecule.connectors.openapi import operation as steps
 from molecule.connectors.openapi.documents import decode
@@ -35,7 +36,10 @@ class OpenApi:
         """Return the step's options. Only a GET or POST that reads can be paginated."""
         del api
         reads = operation.effect is Effect.PURE
-        return steps.spec(may_paginate=reads and operation.binding["method"] in ("GET", "POST"))
+        return steps.spec(
+            may_paginate=reads and operation.binding["method"] in ("GET", "POST"),
+            shadowed=frozenset(operation.inputs.keys() & body_errors.FIELDS.keys()),
+        )
 
     def build(self, api: Api, operation: ApiOperation, config: Config) -> Operation:
         """Create the step."""

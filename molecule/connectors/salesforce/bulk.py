@@ -13,7 +13,14 @@ import re
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
+from molecule.component.contract import (
+    CallContext,
+    FailedRecord,
+    Receipt,
+    Reply,
+    Request,
+    StepContext,
+)
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.json_api import unexpected_response
@@ -137,9 +144,12 @@ class SalesforceBulk:
 
     async def _upload(self, client: Salesforce, request: Request, call: CallContext) -> Reply:
         entries, invalid = record_batches.split_invalid(request)
+        receipt = Receipt(len(invalid), 0) if invalid else None
         if not entries:
             result = {"job": None, "written": 0, "failed": len(invalid)}
-            return Reply((result,), "no records to upload", failed_records=tuple(invalid))
+            return Reply(
+                (result,), "no records to upload", failed_records=tuple(invalid), receipt=receipt
+            )
         content = await asyncio.to_thread(bulk_csv.encode, [each["record"] for each in entries])
         settings = {"object": self._object, "operation": self._action, "lineEnding": "LF"}
         if self._external_id:
@@ -157,6 +167,7 @@ class SalesforceBulk:
             next_request=Request(f"{request.target}: job {job}", progress),
             failed_records=tuple(invalid),
             commit_first=True,
+            receipt=receipt,
         )
 
 
@@ -189,9 +200,12 @@ async def _finish(
     unwritten = max(listed, min(uploaded, rejections + uploaded - processed))
     written = uploaded - unwritten
     detail = f"job {job}: {written} written, {invalid + unwritten} failed"
+    # The unprocessed records share one dead letter, which accounts for only one of them.
+    has_count = "numberRecordsProcessed" in info
+    receipt = Receipt(uploaded, written, listed - len(failed)) if has_count else None
     if is_complete and listed == unwritten:
         result = {"job": job, "written": written, "failed": invalid + unwritten}
-        return Reply((result,), detail, failed_records=tuple(failed))
+        return Reply((result,), detail, failed_records=tuple(failed), receipt=receipt)
     outcome = f"{written} of {uploaded} records were written, and {listed} are in dead letters"
     if listed < unwritten:
         outcome += (
@@ -204,7 +218,12 @@ async def _finish(
     # An error cannot carry dead letters, so the next request raises it.
     following = Request(request.target, request.body | {"error": error})
     return Reply(
-        (), detail, next_request=following, failed_records=tuple(failed), commit_first=True
+        (),
+        detail,
+        next_request=following,
+        failed_records=tuple(failed),
+        commit_first=True,
+        receipt=receipt,
     )
 
 

@@ -8,7 +8,14 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
+from molecule.component.contract import (
+    CallContext,
+    FailedRecord,
+    Receipt,
+    Reply,
+    Request,
+    StepContext,
+)
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.json_api import unexpected_response
@@ -90,19 +97,25 @@ class SalesforceComposite:
         ids: dict[str, str] = {}
         failed = []
         for position, (write, outcome) in enumerate(zip(writes, outcomes, strict=True)):
-            if outcome["httpStatusCode"] in range(200, 300):
-                ids[write["name"]] = (outcome["body"] or {}).get("id") or _known_id(write)
+            result = outcome["body"] or {}
+            if isinstance(result, list):
+                result = {"success": False, "errors": result}
+            if outcome["httpStatusCode"] in range(200, 300) and result.get("success", True):
+                ids[write["name"]] = result.get("id") or _known_id(write)
                 continue
-            code, message = describe_errors(outcome["body"] or [])
+            code, message = describe_errors(result.get("errors") or [])
             message = f"{write['name']}: {message}"
             failed.append(FailedRecord(position, _with_ids(write, ids), code, message))
-        if failed and self._all_or_none:
+        is_rolled_back = not ids or any(one["httpStatusCode"] >= 300 for one in outcomes)
+        if failed and self._all_or_none and is_rolled_back:
             cause = next((each for each in failed if each.code != "PROCESSING_HALTED"), failed[0])
             is_locked = cause.code == "UNABLE_TO_LOCK_ROW"
             error_class = ErrorClass.TRANSIENT_DEFINITE if is_locked else ErrorClass.DATA
             raise refused(f"{cause.message}; nothing was written", cause.code, error_class)
         detail = f"composite: {len(ids)} written, {len(failed)} failed"
-        return Reply((ids,), detail, failed_records=tuple(failed))
+        return Reply(
+            (ids,), detail, failed_records=tuple(failed), receipt=Receipt(len(writes), len(ids))
+        )
 
 
 def _check(write: Any, earlier: dict[str, str]) -> None:

@@ -7,11 +7,11 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from molecule.component.config import Config
-from molecule.component.contract import CallContext
+from molecule.component.contract import CallContext, Request
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.http.connector import SPEC as HTTP_SPEC
-from molecule.connectors.http.json_api import JsonApi, reclassified, standalone_call
+from molecule.connectors.http.json_api import JsonApi, Response, reclassified, standalone_call
 from molecule.connectors.http.oauth2.settings import CLIENT_CREDENTIALS, JWT_BEARER, is_oauth2
 from molecule.connectors.salesforce.api_usage import ApiUsage
 from molecule.model.effect import ErrorClass
@@ -23,6 +23,7 @@ ERRORS: Final = (
     "or 5xx after sending. permanent: rejected credentials or request."
 )
 _VERSION: Final = re.compile(r"\d{2,3}\.0")
+_ERROR_LIST: Final = re.compile(rb'\s*\[\s*\{\s*"(?:errorCode|message)"')
 _QUOTA_RETRY_MS: Final = 60_000
 _FIELDS: Final = {
     **HTTP_SPEC.fields,
@@ -89,6 +90,11 @@ class Salesforce(JsonApi):
         status, headers, content = await super().send(body, call)
         self._usage.record(headers.get("sforce-limit-info", ""), clock())
         return status, headers, content
+
+    def is_refusal(self, request: Request, response: Response) -> bool:
+        """Recognize Salesforce's list of errors."""
+        del request
+        return _ERROR_LIST.match(response.content) is not None
 
     def explain(self, error: StepError, status: int, body: Any) -> StepError:
         """Use Salesforce's error code and message."""

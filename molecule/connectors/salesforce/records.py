@@ -96,7 +96,7 @@ class _CollectionWrite:
         entries, failed = record_batches.split_invalid(request)
         batch, remaining = entries[:_PER_REQUEST], entries[_PER_REQUEST:]
         if not batch:
-            return record_batches.batch_reply(request, (), failed)
+            return record_batches.batch_reply(request, (), failed, accepted=0)
         response = await self._send(client, [entry["record"] for entry in batch], call)
         outcomes = await response.json(list)
         if len(outcomes) != len(batch):
@@ -116,9 +116,16 @@ class _CollectionWrite:
                 locked.append({**entry, "tries": tries + 1})
             else:
                 failed.append(record_batches.failure(entry, code, message))
+        accepted = sum(bool(outcome["success"]) for outcome in outcomes)
         delay_ms = _LOCK_DELAY_MS if locked else 0
         return record_batches.batch_reply(
-            request, results, failed, [*locked, *remaining], delay_ms=delay_ms
+            request,
+            results,
+            failed,
+            [*locked, *remaining],
+            delay_ms=delay_ms,
+            accepted=accepted,
+            skipped=len(results) - accepted,
         )
 
     async def _send(self, client: Salesforce, records: list[Any], call: CallContext) -> Response:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.contract import FailedRecord, Reply, Request, StepContext
+from molecule.component.contract import FailedRecord, Receipt, Reply, Request, StepContext
 from molecule.component.spec import Field
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -91,8 +91,13 @@ def batch_reply(
     remaining: Sequence[Entry] = (),
     *,
     delay_ms: int = 0,
+    accepted: int | None = None,
+    skipped: int = 0,
 ) -> Reply:
-    """Return the reply to one batch, with a further request for the `remaining` entries."""
+    """Return the reply to one batch, with a further request for the `remaining` entries.
+
+    `accepted` and `skipped` are the target's own counts, as in `Receipt`.
+    """
     if failed and not request.body["is_list"]:
         raise StepError(
             f"{request.target}: {failed[0].message}",
@@ -102,10 +107,12 @@ def batch_reply(
     written = request.body.get("written", 0) + len(results)
     rejected = request.body.get("rejected", 0) + len(failed)
     progress = {"entries": list(remaining), "written": written, "rejected": rejected}
+    settled = len(request.body["entries"]) - len(remaining)
     return Reply(
         tuple(results),
         f"{request.target}: {written} written, {rejected} failed",
         next_request=Request(request.target, request.body | progress) if remaining else None,
         failed_records=tuple(failed),
         next_delay_ms=delay_ms,
+        receipt=None if accepted is None else Receipt(settled, accepted, skipped),
     )

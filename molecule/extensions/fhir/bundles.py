@@ -10,6 +10,7 @@ from molecule.extensions.fhir.outcomes import (
     issues_of,
     next_link,
     objects,
+    refuses,
     search_issues,
     warnings_note,
 )
@@ -21,6 +22,7 @@ from molecule.sdk import (
     Example,
     FailedRecord,
     Field,
+    Receipt,
     Reply,
     Request,
     Spec,
@@ -120,7 +122,10 @@ def _warnings(results: list[dict[str, Any]]) -> str:
 
 
 def _is_failed(result: dict[str, Any]) -> bool:
-    return result["status"] not in range(200, 400)
+    if result["status"] not in range(200, 400):
+        return True
+    outcome = {"issue": result["issues"]}
+    return not result["resource"] and refuses(result["status"], result["location"], outcome)
 
 
 @operation(
@@ -177,7 +182,11 @@ class FhirTransaction(_BundleOperation):
                     "not_atomic",
                     sent=True,
                 )
-        return Reply((results,), request.target + _warnings(results))
+        return Reply(
+            (results,),
+            request.target + _warnings(results),
+            receipt=Receipt(len(request.body), len(results)),
+        )
 
 
 @operation(
@@ -228,4 +237,5 @@ class FhirBatch(_BundleOperation):
                 message = describe(result["status"], result["issues"])
                 failed.append(FailedRecord(position, [entry], f"http_{result['status']}", message))
         detail = f"{request.target}, {len(failed)} failed{_warnings(results)}"
-        return Reply((results,), detail, failed_records=tuple(failed))
+        receipt = Receipt(len(request.body), sum(not _is_failed(one) for one in results))
+        return Reply((results,), detail, failed_records=tuple(failed), receipt=receipt)

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.extensions.fhir.outcomes import with_issues
+from molecule.extensions.fhir.outcomes import refuses, with_issues
 from molecule.sdk import (
     CallContext,
     ErrorClass,
@@ -18,6 +18,7 @@ from molecule.sdk import (
 from molecule.sdk.http import (
     SAFE_METHODS,
     JsonApi,
+    check_not_web_page,
     parse_body,
     parse_body_async,
 )
@@ -67,8 +68,15 @@ class Fhir(JsonApi):
         response = await self.fetch(request, call, needs_body=False)
         headers, content = response.headers, response.content
         if request.body["method"] not in SAFE_METHODS:
-            # The write has taken effect, so a malformed response must not fail the step.
+            # The write may have taken effect, so a malformed response must not fail the step.
             body = parse_body(content, headers, strict=False, format_="json")
+            check_not_web_page(request.target, response.status, content)
+            is_own_resource = request.body["path"].startswith("/OperationOutcome")
+            location = headers.get("location") or headers.get("content-location")
+            if not is_own_resource and refuses(response.status, location, body):
+                raise self.response_error(
+                    request, response.status, headers, self.redact_token(content)
+                )
         elif response.is_too_large:
             raise refused(
                 f"{request.target}: the response is larger than {self.response_bytes_max} bytes "

@@ -1,6 +1,7 @@
 """Turn an `OperationOutcome` into a message and the structured `$error.issues`."""
 
 from collections.abc import Mapping
+from http import HTTPStatus
 from typing import Any, Final
 
 from molecule.sdk import StepError
@@ -40,6 +41,17 @@ def issues_of(outcome: Any) -> list[dict[str, Any]]:
             }
         )
     return issues
+
+
+def refuses(status: int, location: Any, outcome: Any) -> bool:
+    """Return whether an OperationOutcome refuses a write although the status is a success.
+
+    A server that has stored the resource may still list its validation errors.
+    """
+    is_stored = status == HTTPStatus.CREATED or location
+    return not is_stored and any(
+        issue["severity"] in ("error", "fatal") for issue in issues_of(outcome)
+    )
 
 
 def is_search_outcome(entry: Mapping[str, Any]) -> bool:

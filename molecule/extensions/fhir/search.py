@@ -121,7 +121,7 @@ class FhirSearch:
         if self._outcomes == "check" and (serious := [*filter(makes_incomplete, issues)]):
             raise StepError(
                 f"{request.target}: the server reports an incomplete result: {summarize(serious)}; "
-                "narrow the search, or set `outcomes: report` to accept it",
+                "narrow the search, or correct the parameter that the server names",
                 error_class=ErrorClass.PERMANENT,
                 error_code="incomplete_result",
                 response={"issues": issues},

@@ -24,7 +24,7 @@ async def write_batch(
     """Send the next batch of a request. With `traced`, each record gets one result or error."""
     entries, failed = record_batches.split_invalid(request)
     if not entries:
-        return record_batches.batch_reply(request, (), failed)
+        return record_batches.batch_reply(request, (), failed, accepted=0)
     size = entries[0].get("batch_size", _PER_REQUEST)
     batch, remaining = entries[:size], entries[size:]
     inputs = [
@@ -42,11 +42,27 @@ async def write_batch(
         by_trace = {str(batch[0]["position"]): errors[0]}
     rejected = [entry for entry in batch if str(entry["position"]) in by_trace]
     if errors and len(batch) > 1 and (not rejected or len(results) + len(rejected) != len(batch)):
-        return record_batches.batch_reply(request, (), failed, [*_halved(batch), *remaining])
+        return record_batches.batch_reply(
+            request, (), failed, [*_halved(batch), *remaining], accepted=0
+        )
     for entry in rejected:
         code, message = describe_error(by_trace[str(entry["position"])])
         failed.append(record_batches.failure(entry, code, message))
-    return record_batches.batch_reply(request, results, failed, remaining)
+    accepted = len(results) if traced else _confirmed_pairs(inputs, results)
+    return record_batches.batch_reply(request, results, failed, remaining, accepted=accepted)
+
+
+def _confirmed_pairs(inputs: list[Any], results: list[Any]) -> int:
+    """Count the associations that have a result. HubSpot may also list their reverse directions."""
+    confirmed = set(map(_pair, results))
+    return sum(_pair(each) in confirmed for each in inputs)
+
+
+def _pair(association: dict[str, Any]) -> tuple[str, ...]:
+    return tuple(
+        str(association.get(f"{side}ObjectId") or association.get(side, {}).get("id"))
+        for side in ("from", "to")
+    )
 
 
 async def _send(

@@ -9,12 +9,13 @@ from molecule.sdk import (
     Example,
     Field,
     InvalidConfig,
+    Request,
     StepError,
     connector,
     data_error,
     encode_value,
 )
-from molecule.sdk.http import JsonApi, reclassified, standalone_call
+from molecule.sdk.http import JsonApi, Response, reclassified, standalone_call
 
 ERRORS: Final = (
     "transient.definite: no connection, `rate_limit`, `daily_limit`, `locked` or `migrating`. "
@@ -29,6 +30,7 @@ _RETRY_MS: Final = {"SECONDLY": 1_000, "DAILY": 900_000}
 _ROLLING_WINDOW_MS: Final = 10_000
 _LOCK_MS: Final = 2_000
 _BUSY: Final = {423: "locked", 477: "migrating"}
+_ERROR_OBJECT: Final = re.compile(rb'\s*\{\s*"status"\s*:\s*"error"')
 
 
 @connector(
@@ -59,6 +61,11 @@ class HubSpot(JsonApi):
         response = await self.request("GET", "/account-info/v3/details", standalone_call())
         return f"signed in to HubSpot account {(await response.json()).get('portalId')}"
 
+    def is_refusal(self, request: Request, response: Response) -> bool:
+        """Recognize HubSpot's error object."""
+        del request
+        return _ERROR_OBJECT.match(response.content) is not None
+
     def explain(self, error: StepError, status: int, body: Any) -> StepError:
         """Use HubSpot's category and message, and wait as long as an exceeded limit requires."""
         details = body if isinstance(body, dict) else {}
@@ -80,7 +87,11 @@ class HubSpot(JsonApi):
             return error
         if status in (401, 403):
             message += "; check the connection's credential and the app's scopes"
-            code = "credential"
+            # A missing scope concerns one kind of object, and must not pause the others.
+            facts = {**error.facts, "login_rejected": status == 401}
+            return StepError(
+                message, error_class=error.error_class, error_code="credential", **facts
+            )
         return reclassified(error, message, code, error.error_class)
 
 

@@ -102,10 +102,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "incomplete": (
         "`diff` would have treated a failed, in-doubt or unseen document as removed",
-        (
-            "fix the failure and run the execution again; to treat such documents as "
-            "removed, set `on_error: drop` on the failing step"
-        ),
+        "fix the failure and run the execution again",
     ),
     "source_changed": (
         "a load ran again on a changed source, and cannot tell which rows it has delivered",
@@ -348,6 +345,23 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the trigger cannot advance past a page by its timestamp and key properties",
         "check that the service returns, filters and sorts these properties exactly",
     ),
+    # Errors with a success status
+    "error_in_body": (
+        "the response has a success status, but its body reports an error",
+        "correct the cause that the server names in `$error.body`",
+    ),
+    "graphql_error": (
+        "a GraphQL response has `errors`",
+        "correct the cause that the server names in `$error.body.errors`",
+    ),
+    "json_rpc_error": (
+        "a JSON-RPC response has an `error`",
+        "correct the cause that the server names in `$error.body`",
+    ),
+    "partly_applied": (
+        "the server refused part of a JSON-RPC batch or GraphQL mutation, and ran the rest",
+        "send only the failed part again, because a retry or redrive repeats the whole request",
+    ),
     # Salesforce
     "api_reserve": (
         "the call was not sent because only the reserved share of the API quota is left",
@@ -359,7 +373,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "incomplete_result": (
         "the server reported that it returned only a part of the result",
-        "narrow the search, or set `outcomes: report` to accept a partial result",
+        "narrow the search, or correct the parameter that the server names",
     ),
     # HL7 v2 acknowledgements
     "as2_rejected": (

@@ -230,3 +230,13 @@ def test_invalid_settings_are_refused(settings, message):
     base = {"base_url": "https://books", "token_url": "https://id", "auth": AUTH}
     with pytest.raises(InvalidConfig, match=message):
         a_client("http", json.dumps(base | settings))
+
+
+@pytest.mark.parametrize(("refuses", "scopes"), [(False, ["api"] * 2), (True, ["api", None, None])])
+async def test_the_scope_is_left_out_only_if_the_server_refuses_it(cluster, refuses, scopes):
+    cluster.server.refuses_scope = refuses
+    worker = await cluster.worker(scope="api")
+    for _ in range(2):
+        await performed(worker, GET, {})
+        cluster.server.valid.clear()
+    assert [form.get("scope") for form in cluster.server.forms] == scopes

@@ -57,6 +57,7 @@ class TokenEndpoint:
         self._proxies = proxies
         self._environment = environment
         self._host = f"the token server {urlsplit(settings.token_url).netloc}"
+        self._refreshes_with_scope = True
         self._sign: Callable[[], str] | None = None
         if settings.signs_jwt:
             # Import lazily, because few workers sign and the library uses much memory.
@@ -73,6 +74,8 @@ class TokenEndpoint:
         form |= self._settings.parameters
         if not refresh_token:
             return await self._send(form, _RESPONSE_TIMEOUT_S)
+        if not self._refreshes_with_scope:
+            del form["scope"]
         # Wait longer for a refresh, because an abandoned response may hold the only valid token.
         return await self._send(form | {"refresh_token": refresh_token}, REFRESH_TIMEOUT_S)
 
@@ -88,13 +91,15 @@ class TokenEndpoint:
         form.pop("scope", None)  # The authorization request has settled it.
         return await self._send(form, _RESPONSE_TIMEOUT_S)
 
-    async def _send(self, grant: Mapping[str, str], timeout_s: float) -> IssuedTokens:
+    async def _post(
+        self, grant: Mapping[str, str], deadline: float
+    ) -> tuple[int, Mapping[str, Any]]:
         import aiohttp
 
         form, headers = self._build_request(grant)
         try:
             async with (
-                asyncio.timeout(timeout_s),
+                asyncio.timeout_at(deadline),
                 aiohttp.ClientSession(
                     connector=self._proxies.connector(self._tls_context),
                     **self._proxies.session_options(),
@@ -106,10 +111,18 @@ class TokenEndpoint:
                     headers=headers,
                 ) as response,
             ):
-                payload = _parse_object(await _read_body(response))
-                status = response.status
+                return response.status, _parse_object(await _read_body(response))
         except (aiohttp.ClientError, OSError) as error:  # Includes timeouts.
             raise proxy_error(error) or unreachable(error, self._host) from None
+
+    async def _send(self, grant: Mapping[str, str], timeout_s: float) -> IssuedTokens:
+        deadline = asyncio.get_running_loop().time() + timeout_s
+        status, payload = await self._post(grant, deadline)
+        if grant.keys() >= {"refresh_token", "scope"} and payload.get("error") == "invalid_request":
+            # Salesforce refuses a scope in a refresh, whereas other providers need it.
+            unscoped = {name: value for name, value in grant.items() if name != "scope"}
+            status, payload = await self._post(unscoped, deadline)
+            self._refreshes_with_scope = "access_token" not in payload
         text = payload.get("access_token")
         if status not in range(200, 300) or not isinstance(text, str) or not _TOKEN.fullmatch(text):
             raise self._token_error(status, payload, grant["grant_type"])

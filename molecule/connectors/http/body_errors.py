@@ -1,0 +1,153 @@
+"""Fail a request whose response has a success status but reports an error in its body."""
+
+import asyncio
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Final, Self
+
+from molecule.component.config import Config
+from molecule.component.contract import Request
+from molecule.component.spec import Field
+from molecule.connectors.http.connector import SAFE_METHODS, Http
+from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
+from molecule.connectors.http.protocol_errors import Refusal, find_refusal, may_report_error
+from molecule.connectors.http.response_bodies import parse_body
+from molecule.expression.expression import NOTHING, Expression
+from molecule.expression.names import Names
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+FIELDS: Final = {
+    "error_if": Field.expression(
+        "Condition on the body of a 2xx response, such as `ok = false`. If it holds, the server "
+        "has refused the request, and the step fails.",
+        required=False,
+        of_answer=True,
+    ),
+    "retry_if": Field.expression(
+        "Like `error_if`, for a temporary refusal that had no effect. The request is retried.",
+        required=False,
+        of_answer=True,
+    ),
+    "error_reason": Field.expression(
+        "Expression on the body that returns the server's reason for `error_if` and `retry_if`. "
+        "Defaults to a summary of the body.",
+        required=False,
+        of_answer=True,
+    ),
+    "detect_errors": Field.boolean(
+        "Fail on [GraphQL and JSON-RPC errors](http.md#errors-with-a-success-status). If false, "
+        "the process must check the body itself.",
+        default=True,
+    ),
+}
+DEFAULTS: Final = {name: field.default for name, field in FIELDS.items()}
+RawResponse = tuple[int, Mapping[str, str], bytes]
+"""The status, the headers and the content."""
+_ON_LOOP_BYTES_MAX: Final = 16 * 1024
+_REASON_LENGTH_MAX: Final = 800
+
+
+@dataclass(frozen=True, slots=True)
+class BodyCheck:
+    """The rules by which one step finds errors in successful responses."""
+
+    error_if: Expression | None = None
+    retry_if: Expression | None = None
+    reason: Expression | None = None
+    detects: bool = True
+
+    @classmethod
+    def read(cls, config: Config, *, may_detect: bool = True) -> Self:
+        """Return the rules in a step's `FIELDS`. Raises `InvalidConfig`."""
+        error_if, retry_if, reason = (
+            body_expression(config, name) for name in ("error_if", "retry_if", "error_reason")
+        )
+        if reason and not (error_if or retry_if):
+            raise InvalidConfig("error_reason: requires `error_if` or `retry_if`")
+        return cls(error_if, retry_if, reason, may_detect and config.boolean("detect_errors"))
+
+    @property
+    def is_declared(self) -> bool:
+        """Whether the step has a condition of its own."""
+        return self.error_if is not None or self.retry_if is not None
+
+    async def check(self, client: Http, request: Request, response: RawResponse, body: Any) -> None:
+        """Raise the error that a response reports. `body` is its content as the step read it."""
+        content = response[2]
+        if not (self.is_declared or (self.detects and may_report_error(content))):
+            return
+        if len(content) > _ON_LOOP_BYTES_MAX:
+            await asyncio.to_thread(self._check, client, request, response, body)
+        else:
+            self._check(client, request, response, body)
+
+    def _check(self, client: Http, request: Request, response: RawResponse, body: Any) -> None:
+        status, headers, content = response
+        if isinstance(body, str | bytes):
+            body = parse_body(content, headers, strict=False, format_="json")
+        refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
+        try:
+            if not (refusal and refusal.is_partial) and _evaluate(self.retry_if, body):
+                refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
+            elif refusal is None and _evaluate(self.error_if, body):
+                refusal = Refusal(BODY_ERROR, self._reason(body))
+        except StepError as error:
+            if refusal is None:
+                raise unchecked_error(request, status, error.message) from None
+        if refusal is not None:
+            raise refusal_error(client, request, response, refusal)
+
+    def _reason(self, body: Any) -> str:
+        try:
+            return summarize(_evaluate(self.reason, body) or body)
+        except StepError as error:
+            return f"{summarize(body)} ({error.message})"
+
+
+def body_expression(config: Config, name: str, subject: str = "response") -> Expression | None:
+    """Return an expression on a response's body. Raises `InvalidConfig` if it needs more."""
+    expression = config.optional_expression(name)
+    if expression is not None and expression.program.names:
+        raise InvalidConfig(
+            f"{expression.field}: can refer only to the {subject} body, not to "
+            f"${expression.program.names[0]}"
+        )
+    return expression
+
+
+def refusal_error(
+    client: Http, request: Request, response: RawResponse, refusal: Refusal
+) -> StepError:
+    """Return the definite error for a refusal, with the response in `$error`."""
+    status, headers, content = response
+    generic = client_status_error(
+        client, request, status, client.redact_headers(headers), client.redact_token(content)
+    )
+    reason = client.redact_token(refusal.reason.encode()).decode()[:_REASON_LENGTH_MAX]
+    if refusal.is_partial:
+        reason += "; the rest of the request succeeded, so send only the failed part again"
+    return StepError(
+        f"{request.target} -> {status} {reason}",
+        error_class=ErrorClass.TRANSIENT_DEFINITE if refusal.is_transient else ErrorClass.PERMANENT,
+        error_code="partly_applied" if refusal.is_partial else refusal.code,
+        **generic.facts,
+    )
+
+
+def unchecked_error(request: Request, status: int, problem: str) -> StepError:
+    """Return the error for a body that cannot be checked, which leaves a write in doubt."""
+    is_read = request.body["method"] in SAFE_METHODS
+    return StepError(
+        f"{request.target} -> {status}, but the body cannot be checked for errors: {problem}",
+        error_class=ErrorClass.DATA if is_read else ErrorClass.TRANSIENT_UNKNOWN,
+        error_code="unreadable_response",
+    )
+
+
+def _evaluate(expression: Expression | None, body: Any) -> Any:
+    if expression is None:
+        return None
+    value = expression.of(body, {}, Names(now_ms=time.time_ns() // 1_000_000))
+    return None if value is NOTHING else value

@@ -1,0 +1,30 @@
+"""The conformance adapter of `http.listen`."""
+
+from molecule.model.encoding import payload
+from molecule.sdk import testing as kit
+from tests.unit.api.ingress import test_handler
+
+node_client = test_handler.node_client
+NOT_APPLICABLE = {
+    "gap": "Callers push each request, and receive an error if it is not accepted.",
+    "order": "HTTP defines no order between requests.",
+    "trigger_login": "A listener does not log in anywhere.",
+}
+
+
+class TestHttpListen(kit.Conformance):
+    triggers = ("http.listen",)
+    not_applicable = NOT_APPLICABLE
+
+    async def round_trip(self, http, node_client):
+        node_client.resources["listeners"]["items"][0]["body_bytes_max"] = 1_000
+        numbers = f"[{','.join(map(str, kit.SAMPLE_NUMBERS))}]".encode()
+        response = await http.post("/in/dev/orders/7", content=numbers, headers=test_handler.JSON)
+        yield kit.RoundTrip(b"[%b]" % numbers, response.content)
+        node_client.calls.clear()
+        query, headers = {"name": kit.SAMPLE_TEXT}, {"content-type": "image/png"}
+        await http.post("/in/dev/orders/7", content=kit.SAMPLE_BYTES, params=query, headers=headers)
+        (submission,) = test_handler.submitted(node_client).submissions
+        (document,) = payload.decode_documents(submission.input)
+        yield kit.RoundTrip(kit.SAMPLE_BYTES, document.value)
+        yield kit.RoundTrip(query, document.properties["trigger"]["query"])
