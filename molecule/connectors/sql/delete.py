@@ -75,9 +75,11 @@ class SqlDelete:
         async with self._target.transaction(client, call, keys) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                return Reply(({"rows": 0, "repeated": True},), "already done")
+                receipt = write.writer.receipt(1, deletes=True)
+                return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
             rows = await write.writer.delete_row(write.fit_row(request.body, request.types))
-        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
+            receipt = write.writer.receipt(1, deletes=True)
+        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the keys of a batch of documents."""

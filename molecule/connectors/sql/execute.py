@@ -81,10 +81,11 @@ class SqlExecute:
         async with self._action.table.transaction(client, call, rows_of(values, {})) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                return Reply(({"rows": 0, "repeated": True},), "already done")
-            result = await client.dialect.run_statement(connection, self._statement, values)
-            rows = max(result.rowcount, 0)
-        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")
+                receipt = await write.writer.statement_receipt(self._statement, 1)
+                return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
+            rows = await write.writer.execute_row(self._statement, values)
+            receipt = await write.writer.statement_receipt(self._statement, 1)
+        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the parameter values of a batch of documents."""

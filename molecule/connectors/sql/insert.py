@@ -1,6 +1,7 @@
 """The `sql.insert` operation, which inserts one or more rows per document atomically."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from molecule.component.config import Config
@@ -104,7 +105,8 @@ class SqlInsert:
         async with self._target.transaction(client, call, rows) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                return await self._reply_for_repeat(client, connection, call)
+                reply = await self._reply_for_repeat(client, connection, call)
+                return replace(reply, receipt=write.writer.receipt(len(rows)))
             if self._returning:
                 filled = await self._insert_returning(write, rows.values(), request.types)
                 result = filled if isinstance(request.body, list) else filled[0]
@@ -116,7 +118,8 @@ class SqlInsert:
                 await stored_results.store_result(
                     client.dialect, connection, call.effect_key, result
                 )
-        return Reply((result,), write.detail(f"{len(rows)} rows"))
+            receipt = write.writer.receipt(len(rows))
+        return Reply((result,), write.detail(f"{len(rows)} rows"), receipt=receipt)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the rows of a batch of documents."""

@@ -86,14 +86,16 @@ class SqlUpsert:
         async with self._target.transaction(client, call, rows) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                return Reply(detail=f"{request.target}: already done")
-            if isinstance(request.body, list):
+                summary = f"{request.target}: already done"
+            elif isinstance(request.body, list):
                 await writing.write_list(write, rows)
-                return Reply(detail=write.detail(f"{len(rows)} rows"))
-            row = write.fit_row(request.body, request.types)
-            await writing.lock_rows(write, rows)
-            changed = await write.writer.upsert_row(row, write.match)
-        return Reply(detail=write.detail(f"{request.target}: {changed or 'inserted'}"))
+                summary = f"{len(rows)} rows"
+            else:
+                row = write.fit_row(request.body, request.types)
+                await writing.lock_rows(write, rows)
+                changed = await write.writer.upsert_row(row, write.match)
+                summary = f"{request.target}: {changed or 'inserted'}"
+            return Reply(detail=write.detail(summary), receipt=write.writer.receipt(len(rows)))
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the rows of a batch of documents."""

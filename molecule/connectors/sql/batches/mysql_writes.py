@@ -91,7 +91,7 @@ class MysqlWriter(TableWriter):
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows, or insert them if `match` is empty."""
         if await self._are_all_new(rows, match):
-            await self._insert_into(self._target, rows)
+            self.counts.add(rows.count, await self._insert_into(self._target, rows))
             return
         generations = await tables.computed(rows.count, lambda: _generations(rows, match))
         is_rounded = any(self.columns[name].startswith(_ROUNDING_TYPES) for name in match)
@@ -100,7 +100,7 @@ class MysqlWriter(TableWriter):
                 break
             del generations[0]
         rest = rows.take(sorted(chain.from_iterable(generations)))
-        await self._run_all(row_statements.writes(self, rest, match, "%s"))
+        self.counts.add_each(await self._run_all(row_statements.writes(self, rest, match, "%s")))
 
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
@@ -108,7 +108,8 @@ class MysqlWriter(TableWriter):
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
-        await self._run_all(row_statements.deletes(self, keys, "%s"))
+        counts = await self._run_all(row_statements.deletes(self, keys, "%s"))
+        self.counts.add(keys.count, sum(counts))
 
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, and raise an error with all refused ones."""
@@ -118,7 +119,8 @@ class MysqlWriter(TableWriter):
         repeated = RepeatedStatement(self.connection, await self.driver(), statement)
         for index, values in enumerate(await tables.computed(len(rows), rows.values)):
             try:
-                await repeated.run(statement_values(values, exact_fractions=True))
+                count = await repeated.run(statement_values(values, exact_fractions=True))
+                self.counts.add(1, count)
             except (exc.DBAPIError, self.connection.dialect.loaded_dbapi.Error) as failure:
                 refused[index] = self._data_error(failure)
             except StepError as error:
@@ -173,20 +175,27 @@ class MysqlWriter(TableWriter):
         )
         return existing.first() is None
 
-    async def _run_all(self, rows: Iterable[Attempts]) -> None:
-        for error in (await self._run(rows, 1)).values():
-            raise error
+    async def _run_all(self, rows: Iterable[Attempts]) -> list[int]:
+        """Run each row's statements, and return the row counts."""
+        driver = await self.driver()
+        try:
+            return [await self._until_matched(driver, attempts) for attempts in rows]
+        except self.connection.dialect.loaded_dbapi.Error as failure:
+            raise self._data_error(failure) from None
+
+    async def _until_matched(self, driver: Any, attempts: Attempts) -> int:
+        for sql, values in attempts:
+            filled = sql % tuple(map(driver.escape, values))
+            if count := await query(self.connection, driver, filled):
+                return count
+        return 0
 
     async def _run(self, rows: Iterable[Attempts], refused_max: int) -> Refusals:
         """Run each row's statements. A data error undoes only its own statement."""
         driver, refused = await self.driver(), Refusals()
         for index, attempts in enumerate(rows):
             try:
-                for sql, values in attempts:
-                    if await query(
-                        self.connection, driver, sql % tuple(map(driver.escape, values))
-                    ):
-                        break
+                self.counts.add(1, await self._until_matched(driver, attempts))
             except self.connection.dialect.loaded_dbapi.Error as failure:
                 refused[index] = self._data_error(failure)
                 if len(refused) >= refused_max:
@@ -223,7 +232,7 @@ class MysqlWriter(TableWriter):
         }
         same = " AND ".join(f"kept.{names[name]} = {given[name]}" for name in match)
         rest = [name for name in names if name not in match] or names
-        await run(
+        updated = await run(
             f"UPDATE {_STAGE} AS given STRAIGHT_JOIN {target} AS kept ON {same} "
             f"SET {', '.join(f'kept.{names[name]} = {given[name]}' for name in rest)}"
         )
@@ -233,10 +242,12 @@ class MysqlWriter(TableWriter):
         )
         if flags:  # Only VALUES can ask for a column's default.
             indexes = (await run(f"SELECT {_PLACE} {missing}")).scalars().all()
-            await self._insert_into(target, rows.take(indexes))
+            inserted = await self._insert_into(target, rows.take(indexes))
         else:
             columns, values = ", ".join(names.values()), ", ".join(given.values())
-            await run(f"INSERT INTO {target} ({columns}) SELECT {values} {missing}")
+            insert = f"INSERT INTO {target} ({columns}) SELECT {values} {missing}"
+            inserted = (await run(insert)).rowcount
+        self.counts.add(rows.count, updated.rowcount + inserted)
         return True
 
     async def _stage(self, rows: TableRows, match: Sequence[str], flags: dict[str, str]) -> bool:
@@ -275,8 +286,9 @@ class MysqlWriter(TableWriter):
         lines = map(",".join, zip(*map(literals, rows.columns), strict=True))
         return head, (f"({line.replace('%', '%%')})" for line in lines)
 
-    async def _insert_into(self, target: str, rows: TableRows) -> None:
+    async def _insert_into(self, target: str, rows: TableRows) -> int:
         head, lines = await self._insert_parts(target, rows)
+        count = 0
         while True:
             some, length = [], 0
             for line in islice(lines, _VALUES_MAX // max(len(rows.columns), 1)):
@@ -284,8 +296,8 @@ class MysqlWriter(TableWriter):
                 if (length := length + len(line)) > _STATEMENT_LENGTH_MAX:
                     break
             if not some:
-                return
-            await self.connection.exec_driver_sql(head + ",".join(some))
+                return count
+            count += (await self.connection.exec_driver_sql(head + ",".join(some))).rowcount
 
 
 def _generations(rows: TableRows, match: Sequence[str]) -> list[list[int]]:

@@ -1,17 +1,20 @@
-"""Describe a PostgreSQL statement's result, including the length and scale of each column.
+"""Read the type modifiers of a PostgreSQL result, and the row counts of a repeated statement.
 
-The server sends these type modifiers with every description, but `asyncpg` discards them, and SQL
-cannot return them in a read-only transaction. They are therefore read from the received bytes.
+The server always sends both, but `asyncpg` discards them, and SQL cannot return the modifiers in a
+read-only transaction. They are therefore read from the received bytes.
 """
 
 import asyncio
 import struct
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, Final
 
 _HEADER: Final = struct.Struct("!cI")
 _FIELD: Final = struct.Struct("!IhIhih")
 """A column's table, number, type, size, type modifier and format."""
 _ROW_DESCRIPTION: Final = b"T"
+_COMMAND_COMPLETE: Final = b"C"
 _COUNT_BYTES: Final = 2
 
 
@@ -38,28 +41,44 @@ class _Recorder(asyncio.Protocol):
 
 async def prepare(driver: Any, sql: str) -> tuple[Any, list[int]]:
     """Return the unnamed prepared statement, and the type modifier of each of its columns."""
+    with _recording(driver) as received:
+        prepared = await driver.prepare(sql, name="")
+    return prepared, _type_modifiers(next(_messages(received, _ROW_DESCRIPTION), bytearray()))
+
+
+async def count_effective(driver: Any, prepared: Any, rows: Iterable[Any]) -> int:
+    """Run a write for each row of parameters, and return how often it has affected any row."""
+    with _recording(driver) as received:
+        await prepared.executemany(rows)
+    return sum(not tag.endswith(b" 0\0") for tag in _messages(received, _COMMAND_COMPLETE))
+
+
+@contextmanager
+def _recording(driver: Any) -> Iterator[bytearray]:
     transport = driver._transport  # noqa: SLF001 - see the module's docstring
     recorder = _Recorder(transport.get_protocol())
     transport.set_protocol(recorder)
     try:
-        prepared = await driver.prepare(sql, name="")
+        yield recorder.received
     finally:
         if not transport.is_closing():
             transport.set_protocol(recorder.driver_protocol)
-    return prepared, _type_modifiers(recorder.received)
 
 
-def _type_modifiers(messages: bytearray) -> list[int]:
+def _messages(received: bytearray, wanted: bytes) -> Iterator[bytearray]:
+    """Yield the body of each message of one kind."""
     offset = 0
-    while offset + _HEADER.size <= len(messages):
-        kind, length = _HEADER.unpack_from(messages, offset)
-        end = offset + 1 + length
-        if kind == _ROW_DESCRIPTION:
-            modifiers, offset = [], offset + _HEADER.size + _COUNT_BYTES
-            while offset < end:
-                offset = messages.index(0, offset) + 1  # Skips the column's name.
-                modifiers.append(_FIELD.unpack_from(messages, offset)[4])
-                offset += _FIELD.size
-            return modifiers
-        offset = end
-    return []
+    while offset + _HEADER.size <= len(received):
+        kind, length = _HEADER.unpack_from(received, offset)
+        if kind == wanted:
+            yield received[offset + _HEADER.size : offset + 1 + length]
+        offset += 1 + length
+
+
+def _type_modifiers(description: bytearray) -> list[int]:
+    modifiers, offset = [], _COUNT_BYTES
+    while offset < len(description):
+        offset = description.index(0, offset) + 1  # Skips the column's name.
+        modifiers.append(_FIELD.unpack_from(description, offset)[4])
+        offset += _FIELD.size
+    return modifiers

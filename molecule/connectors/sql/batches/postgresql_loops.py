@@ -13,11 +13,16 @@ from molecule.component.batches.contract import REFUSED_ROWS_MAX
 
 ROW: Final = '"as sent"'
 """The variable that holds the current row."""
+COUNT: Final = 'IF NOT FOUND THEN "the uncounted" := "the uncounted" + 1; END IF;'
+"""Follows a statement, and records if it has affected no row."""
+_UNCOUNTED: Final = "SELECT FROM generate_series(1, current_setting('molecule.uncounted')::integer)"
+"""Reports the number in its command tag, so that it can share the loop's round trip."""
 _LOOP: Final = f"""
     #variable_conflict use_column
     DECLARE
         "the cursor" refcursor := 'molecule rows'; {ROW} record; "its detail" text;
         "its index" integer := 0; "the errors" json[] := ARRAY[]::json[];
+        "the uncounted" integer := 0; "is unchanged" boolean;
     BEGIN
         LOOP
             FETCH "the cursor" INTO {ROW};
@@ -26,6 +31,7 @@ _LOOP: Final = f"""
         END LOOP;
         CLOSE "the cursor";
         PERFORM set_config('molecule.errors', to_json("the errors")::text, true);
+        PERFORM set_config('molecule.uncounted', "the uncounted"::text, true);
     END
 """
 _TRY: Final = f"""
@@ -49,24 +55,37 @@ class RowError(Exception):
         self.sqlstate, self.detail = sqlstate, detail
 
 
-async def run(driver: Any, query: str, parameters: Sequence[Any], body: str) -> None:
-    """Run the PL/pgSQL statements of `body` for each row of a query."""
+async def run(driver: Any, query: str, parameters: Sequence[Any], body: str) -> int:
+    """Run the PL/pgSQL of `body` for each row of a query, and return what `COUNT` has recorded."""
     await fetch(driver, f'DECLARE "molecule rows" NO SCROLL CURSOR FOR {query}', parameters)
-    await fetch(driver, f"DO {literal(_LOOP.format(body))}")
+    return row_count(await driver.execute(f"DO {literal(_LOOP.format(body))}; {_UNCOUNTED}"))
 
 
 async def try_each(
     driver: Any, query: str, parameters: Sequence[Any], body: str
-) -> dict[int, RowError]:
-    """Like `run`, but undo each row that fails on its data, and return the errors by row."""
-    await run(driver, query, parameters, _TRY.format(body))
+) -> tuple[int, dict[int, RowError]]:
+    """Like `run`, but undo each row that fails on its data, and also return the errors by row."""
+    uncounted = await run(driver, query, parameters, _TRY.format(body))
     ((errors,),) = await fetch(driver, "SELECT current_setting('molecule.errors')")
-    return {index: RowError(*fields) for index, *fields in orjson.loads(errors)}
+    return uncounted, {index: RowError(*fields) for index, *fields in orjson.loads(errors)}
 
 
 async def fetch(driver: Any, sql: str, parameters: Sequence[Any] = ()) -> Any:
     """Run an unnamed statement, which is planned for the actual length of its arrays."""
     return await (await driver.prepare(sql, name="")).fetch(*parameters)
+
+
+async def write(driver: Any, sql: str, parameters: Sequence[Any]) -> int:
+    """Like `fetch`, but return the count that the statement selects, or else its row count."""
+    prepared = await driver.prepare(sql, name="")
+    rows = await prepared.fetch(*parameters)
+    tag = prepared.get_statusmsg()
+    return int(rows[0][0]) if tag.startswith("SELECT") else row_count(tag)
+
+
+def row_count(tag: str) -> int:
+    """Return the number in a command tag such as `INSERT 0 5`."""
+    return int(tag.rpartition(" ")[2])
 
 
 def branch(selector: str, bodies: Sequence[str], first: int = 0) -> str:

@@ -13,11 +13,13 @@ from molecule.connectors.sql.batches import postgresql_loops as loops
 from molecule.connectors.sql.batches import postgresql_statements as statements
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql_constraints import find_violations
+from molecule.connectors.sql.batches.postgresql_description import count_effective
 from molecule.connectors.sql.batches.postgresql_encoding import copy_lines, holds_plain_numbers
 from molecule.connectors.sql.batches.postgresql_keys import stored_keys
 from molecule.connectors.sql.batches.postgresql_statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.batches.write_counts import written_table
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
@@ -145,7 +147,9 @@ class PostgresqlWriter(TableWriter):
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
         traits, repeats = _Traits(), rows.has_repeated_keys(match)
-        if rows.present or repeats or rows.count > tables.FEW_ROWS:
+        # Rules do not work inside the WITH of an upsert.
+        needs_loop = bool(match) and self.interception.has_rules
+        if needs_loop or rows.present or repeats or rows.count > tables.FEW_ROWS:
             traits = await self._prepare_planner(rows, match)
         is_exact = traits.is_plain and traits.is_indexed
         is_exact = is_exact and all(
@@ -159,8 +163,9 @@ class PostgresqlWriter(TableWriter):
         runs = await tables.computed(
             rows.count, partial(rows.runs, match if repeats else (), uniform)
         )
-        if traits.can_loop and len(runs) > 2 + rows.count // _RUN_ROWS_MIN:
-            await loops.run(await self.driver(), *await self._write_loop(rows, match, traits))
+        if needs_loop or (traits.can_loop and len(runs) > 2 + rows.count // _RUN_ROWS_MIN):
+            loop = await self._write_loop(rows, match, traits)
+            self.counts.uncounted += await loops.run(await self.driver(), *loop)
             return
         can_copy = traits.is_plain and not traits.sets_identity and len(runs) == 1
         if can_copy and not match:
@@ -187,23 +192,34 @@ class PostgresqlWriter(TableWriter):
 
     async def insert_row(self, row: Mapping[str, Any]) -> None:
         """Insert one converted row."""
-        await self._run_one(statements.INSERT_ONE, row, ())
+        self.counts.add(1, await self._run_one(statements.INSERT_ONE, row, ()))
 
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
         count = await self._run_one(statements.UPDATE_ONE, row, match)
+        may_exist = not count and self.interception.may_skip_updates
+        if may_exist and await self.is_stored(*self._for_one(statements.COMPARE_ONE, row, match)):
+            return 1
         if not count:
             await self.insert_row(row)
         return count
 
     async def delete_row(self, key: Mapping[str, Any]) -> int:
         """Delete the rows that have the converted values of `key`, and return their number."""
-        return await self._run_one(statements.DELETE_ONE, key, list(key))
+        count = await self._run_one(statements.DELETE_ONE, key, list(key))
+        self.counts.add(1, count)
+        return count
 
     async def _run_one(self, template: str, row: Mapping[str, Any], match: Sequence[str]) -> int:
+        result = await self.connection.exec_driver_sql(*self._for_one(template, row, match))
+        return result.rowcount
+
+    def _for_one(
+        self, template: str, row: Mapping[str, Any], match: Sequence[str]
+    ) -> tuple[str, tuple[Any, ...]]:
         targets = tuple((name, self.columns[name].cast_target) for name in row)
-        sql = statements.for_one(template, self.table, targets, tuple(match))
-        return (await self.connection.exec_driver_sql(sql, tuple(row.values()))).rowcount
+        sql = statements.for_one(template, self.table, targets, tuple(match), self.interception)
+        return sql, tuple(row.values())
 
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
@@ -212,10 +228,13 @@ class PostgresqlWriter(TableWriter):
             name: f"CAST(CAST(${number} AS text) AS {types[name].cast_target})"
             for number, name in enumerate(texts.columns, 1)
         }
-        prepared = await (await self.driver()).prepare(
-            statement.substitute(casts.__getitem__), name=""
-        )
-        await prepared.executemany(texts.tuples() if casts else [()] * len(rows))
+        driver = await self.driver()
+        prepared = await driver.prepare(statement.substitute(casts.__getitem__), name="")
+        values = texts.tuples() if casts else [()] * len(rows)
+        if written_table(statement.source) is None:
+            await prepared.executemany(values)
+        else:
+            self.counts.add(len(rows), await count_effective(driver, prepared, values))
 
     async def find_refused_writes(
         self, rows: TableRows, match: Sequence[str], cause: StepError, /
@@ -252,10 +271,12 @@ class PostgresqlWriter(TableWriter):
         sent = Statements("", types, texts)
         if _WITHOUT_RESULT.match(statement.source):
             body = without_terminator(statement.substitute(sent.casts.__getitem__))
+            body += f"\n;{loops.COUNT}"
         else:
+            self.counts.is_known = False
             sql = statement.substitute(lambda name: f"${list(sent.casts).index(name) + 1}")
-            body = f"EXECUTE {loops.literal(sql)} USING {', '.join(sent.casts.values())}"
-        return await self._try_each(*await tables.computed(len(rows), sent.query), f"{body}\n;")
+            body = f"EXECUTE {loops.literal(sql)} USING {', '.join(sent.casts.values())};"
+        return await self._try_each(*await tables.computed(len(rows), sent.query), body)
 
     async def _upsert_with_copy(
         self, template: str, rows: TableRows, key: str, traits: _Traits
@@ -280,16 +301,20 @@ class PostgresqlWriter(TableWriter):
         old = [at for at, one in enumerate(keys) if one in stored]
         statement = await self._statement(template, rows, [key], old)
         new = (at for at, one in enumerate(keys) if one not in stored)
-        update = loops.fetch(await self.driver(), *statement)
-        _, encoded = await tables.computed_during(update, lambda: _encoded(rows.take(list(new))))
+        update = loops.write(await self.driver(), *statement)
+        count, encoded = await tables.computed_during(
+            update, lambda: _encoded(rows.take(list(new)))
+        )
+        self.counts.add(len(old), count)
         await self._copy(*encoded)
         return True
 
-    async def _copy(self, columns: list[str], lines: bytes) -> None:
+    async def _copy(self, columns: list[str], lines: bytes, sent: int) -> None:
         schema, table = split_table_name(self.table)
-        await (await self.driver()).copy_to_table(
+        tag = await (await self.driver()).copy_to_table(
             table, schema_name=schema, columns=columns, source=memoryview(lines)
         )
+        self.counts.add(sent, loops.row_count(tag))
 
     async def _find_invalid(self, rows: TableRows, cause: StepError) -> list[int]:
         """Return the rows that cannot be cast, in columns with the value that `cause` quotes."""
@@ -326,26 +351,31 @@ class PostgresqlWriter(TableWriter):
     ) -> tuple[str, list[Any], str]:
         if match:  # The loop keeps its first plan, although it may be filling an empty table.
             await self._disable("enable_seqscan")
-        sent = Statements(self.table, self.columns, rows, match)
+        sent = Statements(self.table, self.columns, rows, match, self.interception)
         return await tables.computed(rows.count, partial(sent.write_loop, traits.uniform(rows)))
 
     async def _try_each(self, query: str, parameters: Sequence[Any], body: str) -> Refusals:
         driver = await self.driver()
         # A row that is written alone must satisfy deferred constraints too.
         await driver.execute("SET CONSTRAINTS ALL IMMEDIATE")
-        errors = await loops.try_each(driver, query, parameters, body)
+        uncounted, errors = await loops.try_each(driver, query, parameters, body)
+        self.counts.uncounted += uncounted
         return {
             at: self.dialect.classify_error(one, committing=False) for at, one in errors.items()
         }
 
     async def _run(self, template: str, rows: TableRows, match: Sequence[str], run: range) -> None:
-        await loops.fetch(await self.driver(), *await self._statement(template, rows, match, run))
+        statement = await self._statement(template, rows, match, run)
+        self.counts.add(len(run), await loops.write(await self.driver(), *statement))
 
     async def _statement(
         self, template: str, rows: TableRows, match: Sequence[str], run: Sequence[int]
     ) -> tuple[str, list[Any]]:
+        interception = self.interception
+
         def build() -> tuple[str, list[Any]]:
-            return Statements(self.table, self.columns, rows.take(run), match).for_all(template)
+            sent = Statements(self.table, self.columns, rows.take(run), match, interception)
+            return sent.for_all(template)
 
         return await tables.computed(len(run), build)
 
@@ -375,9 +405,9 @@ class PostgresqlWriter(TableWriter):
         await self.connection.execute(text(_DISABLE), {"names": list(settings)})
 
 
-def _encoded(rows: TableRows) -> tuple[list[str], bytes]:
-    """Return the columns and the lines for `COPY`."""
-    return list(rows.columns), copy_lines(rows.columns.values())
+def _encoded(rows: TableRows) -> tuple[list[str], bytes, int]:
+    """Return the columns and the lines for `COPY`, and the number of rows."""
+    return list(rows.columns), copy_lines(rows.columns.values()), rows.count
 
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:

@@ -42,14 +42,36 @@ def writes(
 
 
 async def upsert_one(
-    writer: TableWriter, row: Mapping[str, Any], match: Sequence[str], mark: str
+    writer: TableWriter,
+    row: Mapping[str, Any],
+    match: Sequence[str],
+    mark: str,
+    comparison: tuple[str, Any] | None = None,
 ) -> int:
     """Update the matching rows and return their number, or insert the row and return 0."""
     ((update, insert),) = writes(writer, TableRows.of_row(row), match, mark)
     count = (await writer.connection.exec_driver_sql(*update)).rowcount
+    if not count and comparison and await writer.is_stored(*comparison):
+        return 1
     if not count:
-        await writer.connection.exec_driver_sql(*insert)
+        writer.counts.add(1, (await writer.connection.exec_driver_sql(*insert)).rowcount)
     return count
+
+
+def comparisons(
+    writer: TableWriter, rows: TableRows, match: Sequence[str]
+) -> Iterator[tuple[str, Any]]:
+    """Yield for each row a SQLite query for whether it is stored as it is, or null if it is new."""
+    target = quoted_table(writer.connection, writer.table)
+
+    @cache
+    def query(names: tuple[str, ...]) -> str:
+        unchanged = " AND ".join(f"{quoted(writer.connection, name)} IS ?" for name in names)
+        same = " AND ".join(_equal(writer, match, "?"))
+        return f"SELECT min({unchanged}) FROM {target} WHERE {same}"
+
+    for names, values in rows.each():
+        yield query(names), (*values, *(values[names.index(name)] for name in match))
 
 
 def deletes(

@@ -17,6 +17,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 
+_RunRow = Callable[[sqlite3.Cursor, Attempts], int]
 _SHORT_NUMBER: Final = rb"-?[0-9]{1,11}+(?:\.[0-9]{1,4}+)?"
 """SQLite converts up to 15 digits exactly."""
 _DATE: Final = rb"[0-9]{4}-[-0-9T :.+Z]++"
@@ -44,20 +45,34 @@ class SqliteWriter(TableWriter):
 
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
-        await self._run_all(row_statements.writes(self, rows, match, "?"))
+        writes = row_statements.writes(self, rows, match, "?")
+        if match and self.interception.may_skip_updates:
+            pairs = zip(writes, row_statements.comparisons(self, rows, match), strict=True)
+            guarded = ((update, comparison, insert) for (update, insert), comparison in pairs)
+            await self._run_all(guarded, _upsert_unless_stored)
+        else:
+            await self._run_all(writes, _until_matched)
 
     async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
-        return await row_statements.upsert_one(self, row, match, "?")
+        comparison = None
+        if self.interception.may_skip_updates:
+            (comparison,) = row_statements.comparisons(self, TableRows.of_row(row), match)
+        return await row_statements.upsert_one(self, row, match, "?", comparison)
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
-        if refused := await self._run(row_statements.deletes(self, keys, "?")):
+        refused, counts = await self._run(row_statements.deletes(self, keys, "?"), _until_matched)
+        if refused:
             raise refused[min(refused)]
+        self.counts.add(keys.count, sum(counts))
 
     async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
         """Return the keys for which `delete` fails."""
-        return await self._run(row_statements.deletes(self, keys, "?", 1))
+        deletes = row_statements.deletes(self, keys, "?", 1)
+        refused, counts = await self._run(deletes, _until_matched)
+        self.counts.add_each(counts)
+        return refused
 
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""
@@ -67,24 +82,26 @@ class SqliteWriter(TableWriter):
         )
         if refused:
             raise refuse_rows(refused)
-        await self._run_all(((statement.source, values),) for values in converted)
+        await self._run_all((((statement.source, values),) for values in converted), _execute)
 
-    async def _run_all(self, rows: Iterable[Attempts]) -> None:
-        if refused := await self._run(rows):
+    async def _run_all(self, rows: Iterable[Attempts], run_row: _RunRow) -> None:
+        refused, counts = await self._run(rows, run_row)
+        if refused:
             raise refuse_rows(refused)
+        self.counts.add_each(counts)
 
-    async def _run(self, rows: Iterable[Attempts]) -> Refusals:
+    async def _run(self, rows: Iterable[Attempts], run_row: _RunRow) -> tuple[Refusals, list[int]]:
+        """Return the refused rows, and the row counts of the others."""
         from sqlalchemy import exc
 
         refused: Refusals = {}
+        counts: list[int] = []
 
         def run(database: sqlite3.Connection) -> None:
             cursor = database.cursor(sqlite3.Cursor)
             for index, attempts in enumerate(rows):
                 try:
-                    for sql, values in attempts:
-                        if cursor.execute(sql, values).rowcount:
-                            break
+                    counts.append(run_row(cursor, attempts))
                 except (sqlite3.Error, ValueError) as failure:
                     wrapped = exc.DBAPIError.instance("", None, failure, sqlite3.Error)
                     error = refused[index] = self.dialect.classify_error(wrapped, committing=False)
@@ -98,4 +115,24 @@ class SqliteWriter(TableWriter):
         driver = await self.driver()
         # aiosqlite has no public way to run a function in its thread.
         await driver._execute(run, driver._conn)  # noqa: SLF001
-        return refused
+        return refused, counts
+
+
+def _until_matched(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
+    for sql, values in attempts:
+        if count := cursor.execute(sql, values).rowcount:
+            return count
+    return 0
+
+
+def _execute(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
+    cursor.execute(*attempts[0]).fetchall()  # With RETURNING, the count follows the last row.
+    return cursor.rowcount
+
+
+def _upsert_unless_stored(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
+    update, comparison, insert = attempts
+    if count := cursor.execute(*update).rowcount:
+        return count
+    ((is_unchanged,),) = cursor.execute(*comparison).fetchall()
+    return cursor.execute(*insert).rowcount if is_unchanged is None else int(is_unchanged)

@@ -1,12 +1,15 @@
 """The `TableWriter` base class, whose portable statements each database may replace."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.contract import Receipt
 from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row
+from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
+from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
+from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.value_conversion import modifiers
 from molecule.connectors.sql.rows import table_clause
 from molecule.connectors.sql.schema import precision
@@ -39,6 +42,27 @@ class TableWriter:
     connection: "AsyncConnection"
     table: str
     columns: Mapping[str, ColumnType]
+    counts: WriteCounts = field(default_factory=WriteCounts)
+
+    @property
+    def interception(self) -> Interception:
+        """The ways in which the table intercepts writes."""
+        return Interception.of(self.connection, self.table)
+
+    def receipt(self, sent: int, *, deletes: bool = False) -> Receipt | None:
+        """Return the counts that the database has confirmed. Call this before the commit."""
+        return self.counts.receipt(sent, self.interception, may_skip=deletes)
+
+    async def statement_receipt(self, statement: Statement, sent: int) -> Receipt | None:
+        """Like `receipt`, for a process's own statement."""
+        table, may_skip = written_table(statement.source), False
+        if table is None:
+            return None
+        if self.counts.uncounted:
+            may_skip = not always_inserts(statement.source)
+            if self.dialect.reports_interception and all(map(is_identifier, table.split("."))):
+                await self.dialect.read_columns(self.connection, table)
+        return self.counts.receipt(sent, Interception.of(self.connection, table), may_skip=may_skip)
 
     def precision_of(self, declared: ColumnType) -> Precision | None:
         """Return the limit of a column type that would round or truncate without an error."""
@@ -68,11 +92,17 @@ class TableWriter:
             some = rows[start : start + size]
             if bound_row(some[0]) is not some[0]:
                 for row in some:
-                    await self.connection.execute(insert.values(bound_row(row)))
+                    await self._counted(1, insert.values(bound_row(row)))
             elif self.connection.dialect.supports_multivalues_insert:
-                await self.connection.execute(insert.values(some))
+                await self._counted(len(some), insert.values(some))
             else:
-                await self.connection.execute(insert, some)
+                await self._counted(len(some), insert, some)
+
+    async def _counted(self, sent: int, statement: Any, values: Any = None) -> int:
+        options = {"preserve_rowcount": True}
+        result = await self.connection.execute(statement, values, execution_options=options)
+        self.counts.add(sent, result.rowcount)
+        return max(result.rowcount, 0)
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
@@ -82,7 +112,13 @@ class TableWriter:
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""
         for values in rows.values():
-            await self.dialect.run_statement(self.connection, statement, values)
+            await self.execute_row(statement, values)
+
+    async def execute_row(self, statement: Statement, values: Mapping[str, Any]) -> int:
+        """Run a statement once, and return the number of changed rows."""
+        count = (await self.dialect.run_statement(self.connection, statement, values)).rowcount
+        self.counts.add(1, count)
+        return max(count, 0)
 
     async def find_refused_writes(
         self, _rows: TableRows, _match: Sequence[str], _cause: StepError, /
@@ -120,18 +156,28 @@ class TableWriter:
         where = [target.c[name] == row[name] for name in match]
         rest = {name: value for name, value in row.items() if name not in match}
         count = (await execute(target.update().where(*where).values(rest or dict(row)))).rowcount
-        if count < 0:  # The server reported no count, as SQL Server does after SET NOCOUNT ON.
+        if count < 0:  # The server reported no count.
             matching = select(func.count()).select_from(target).where(*where)
             count = (await execute(matching)).scalar_one()
         if count == 0:
-            await execute(target.insert().values(dict(row)))
+            await self._counted(1, target.insert().values(dict(row)))
         return count
+
+    async def is_stored(self, comparison: str, values: Any) -> bool:
+        """Return whether a row exists although its UPDATE has counted none, and count it.
+
+        The query returns whether the stored row has the new values, or null if there is none.
+        """
+        is_unchanged = (await self.connection.exec_driver_sql(comparison, values)).scalar()
+        if is_unchanged is not None:
+            self.counts.add(1, int(is_unchanged))
+        return is_unchanged is not None
 
     async def delete_row(self, key: Mapping[str, Any]) -> int:
         """Delete the rows that have the converted values of `key`, and return their number."""
         target = table_clause(self.table, key)
         where = [target.c[name] == value for name, value in bound_row(key).items()]
-        return max((await self.connection.execute(target.delete().where(*where))).rowcount, 0)
+        return await self._counted(1, target.delete().where(*where))
 
     async def driver(self) -> Any:
         """Return the driver's own connection."""

@@ -46,11 +46,18 @@ class BatchAction:
             async with batch_transaction(client, rows, call, self) as (write, new):
                 if new:
                     await self._apply(write, new)
+                return await self._reply(write, len(rows))
         except StepError as cause:
             if cause.error_code not in _ROW_CODES or refused_rows(cause):
                 raise
-            write = await self._try_each(client, rows, call, cause)
-        return Reply(detail=write.detail())
+            return await self._try_each(client, rows, call, cause)
+
+    async def _reply(self, write: TableWrite, sent: int) -> Reply:
+        if self.statement is not None:
+            receipt = await write.writer.statement_receipt(self.statement, sent)
+        else:
+            receipt = write.writer.receipt(sent, deletes=self.deletes)
+        return Reply(detail=write.detail(), receipt=receipt)
 
     async def _apply(self, write: TableWrite, rows: Rows) -> None:
         if self.statement is not None:
@@ -64,7 +71,7 @@ class BatchAction:
 
     async def _try_each(
         self, client: Sql, rows: Rows, call: CallContext, cause: StepError
-    ) -> TableWrite:
+    ) -> Reply:
         """Write the rows strictly in order, or raise an error with all that are refused."""
         async with batch_transaction(client, rows, call, self) as (write, new):
             refused = await self._find_refused(write, new, cause) if new else {}
@@ -73,7 +80,7 @@ class BatchAction:
             if refused:
                 named = map(tables.with_column, refused.values(), new.take(list(refused)).values())
                 raise refuse_rows(dict(zip(refused, named, strict=True)))
-        return write
+            return await self._reply(write, len(rows))
 
     async def _find_refused(
         self, write: TableWrite, rows: Rows, cause: StepError

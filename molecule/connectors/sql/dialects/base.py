@@ -59,6 +59,8 @@ class Dialect(ABC):
     """The column type for strings of any length."""
     read_only_query: str | None
     """A query that returns `yes` if the server rejects all writes, as a replica does."""
+    reports_interception = False
+    """Whether `read_columns` also finds the table's `Interception`."""
 
     @abstractmethod
     def create_engine(self) -> "AsyncEngine":
@@ -120,7 +122,12 @@ class Dialect(ABC):
     ) -> Mapping[str, Any]:
         """Insert a row and return the `wanted` columns as the database filled them."""
         result = await connection.execute(target.insert().values(bound_row(row)).returning(*wanted))
-        return dict(result.mappings().one())
+        if (filled := result.mappings().first()) is None:
+            raise statement_error(
+                f"returning: {target.name} returned no row, because a trigger or rule has "
+                "discarded or redirected it; check the table's triggers and rules"
+            )
+        return dict(filled)
 
     def check_statement(self, statement: str) -> None:  # noqa: B027 - if DDL is transactional
         """Raise `StepError` for a statement that a rollback would not undo."""

@@ -78,21 +78,21 @@ class RepeatedStatement:
         self._probed: set[str] = set()
         self._in_utc: set[str] = set()
 
-    async def run(self, values: Mapping[str, Any]) -> None:
-        """Run the statement with one row's converted parameters."""
+    async def run(self, values: Mapping[str, Any]) -> int:
+        """Run the statement with one row's converted parameters, and return its row count."""
         import aiomysql
 
         zoned, driver = _zoned(values), self._driver
         if not zoned <= self._probed:
-            await run_statement(
+            result = await run_statement(
                 self._connection, self._statement, values, None, self._in_utc.update
             )
             self._probed |= zoned
-            return
+            return result.rowcount
         sent = {**values, **{name: to_utc(values[name]) for name in zoned & self._in_utc}}
         sql = self._statement.substitute(lambda name: driver.escape(sent[name]))
         try:
-            await query(self._connection, driver, sql)
+            count = await query(self._connection, driver, sql)
         except aiomysql.Error as failure:
             if (
                 not (zoned - self._in_utc)
@@ -100,13 +100,13 @@ class RepeatedStatement:
             ):
                 raise
             self._probed.clear()  # The earlier rows matched nothing, so they stored no timestamp.
-            await self.run(values)
-            return
+            return await self.run(values)
         misread = await _warned_about(self._connection, sent) if driver.has_warnings else {}
         if (zoned - self._in_utc) & misread.keys():
             raise refuse_batches("the server misreads only some time zones")
         if misread:
             raise data_error(f"{min(misread)}: {misread[min(misread)]}", field=min(misread))
+        return count
 
 
 async def query(connection: "AsyncConnection", driver: Any, sql: str) -> int:

@@ -18,6 +18,7 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
+from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql import parameters as postgresql_parameters
 from molecule.connectors.sql.dialects.postgresql import results as postgresql_results
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType, TypeCatalog
@@ -39,7 +40,18 @@ _ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable
 _IDLE_TIMEOUT_MS: Final = 10_000
 """How long a transaction may be idle before the server aborts it."""
 _COLUMNS: Final = """
-    SELECT attname, atttypid, atttypmod FROM pg_attribute
+    SELECT attname, atttypid, atttypmod, (
+        SELECT ARRAY[
+            relhasrules OR relrowsecurity OR relkind = 'r' AND relhassubclass OR EXISTS (
+                SELECT FROM pg_trigger WHERE tgtype & 19 = 19 -- BEFORE UPDATE FOR EACH ROW
+                AND tgrelid = ANY(t.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(t.oid)))
+            ),
+            relkind = 'r' AND relhassubclass,
+            EXISTS (SELECT FROM pg_rewrite WHERE ev_class = t.oid AND ev_type <> '1'),
+            has_table_privilege(t.oid, 'SELECT')
+        ] FROM pg_class t WHERE t.oid = to_regclass(:name)
+            AND (relhastriggers OR relhasrules OR relrowsecurity OR relhassubclass)
+    ) FROM pg_attribute
     WHERE attrelid = to_regclass(:name) AND attnum > 0 AND NOT attisdropped
     ORDER BY attnum
 """
@@ -85,6 +97,8 @@ class Postgresql(ServerDialect):
         "SELECT 'yes' WHERE pg_is_in_recovery() "
         "OR current_setting('default_transaction_read_only') = 'on'"
     )
+
+    reports_interception = True
 
     document_value = staticmethod(postgresql_results.document_value)
 
@@ -205,10 +219,20 @@ class Postgresql(ServerDialect):
         from sqlalchemy import text
 
         name = postgresql_parameters.quoted_name(table)
-        rows = await connection.execute(text(_COLUMNS), {"name": name})
+        rows = (await connection.execute(text(_COLUMNS), {"name": name})).all()
+        found = Interception()
+        if rows and rows[0][-1]:
+            may_skip, has_children, has_rules, is_readable = rows[0][-1]
+            found = Interception(
+                may_skip_updates=may_skip,
+                hides_counts=has_children,
+                has_rules=has_rules,
+                is_readable=is_readable,
+            )
+        found.remember(connection, table)
         return {
             column: await self._types.describe(connection, oid, modifier)
-            for column, oid, modifier in rows.all()
+            for column, oid, modifier, _ in rows
         }
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:

@@ -17,6 +17,7 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
+from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.value_conversion import (
     INT64,
     excerpt,
@@ -36,6 +37,12 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _MAGIC: Final = b"SQLite format 3\0"
+_COLUMNS: Final = """
+    SELECT name, type, (
+        SELECT group_concat(m.type) FROM sqlite_master m WHERE tbl_name = ? COLLATE NOCASE
+            AND (m.type IN ('view', 'trigger') OR sql LIKE '%ON CONFLICT IGNORE%')
+    ) FROM pragma_table_info(?, ?)
+"""
 _BUSY: Final = ("database is locked", "database table is locked", "database is busy")
 _INTERRUPTED: Final = "interrupted"
 _PROGRESS_STEPS: Final = 500_000
@@ -57,6 +64,7 @@ class Sqlite(Dialect):
     key_type = "TEXT"
     text_type = "TEXT"
     read_only_query: str | None = None
+    reports_interception = True
 
     def __init__(
         self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None
@@ -145,11 +153,15 @@ class Sqlite(Dialect):
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the declared type of each column, in upper case."""
-        schema, table = split_table_name(table)
-        rows = await connection.exec_driver_sql(
-            "SELECT name, type FROM pragma_table_info(?, ?)", (table, schema)
-        )
-        return {str(row["name"]): str(row["type"]).upper() for row in rows.mappings()}
+        schema, name = split_table_name(table)
+        rows = (await connection.exec_driver_sql(_COLUMNS, (name, name, schema))).all()
+        kinds = (rows[0][2] or "") if rows else ""
+        Interception(
+            may_skip_updates="trigger" in kinds,
+            hides_counts="view" in kinds,
+            ignores_duplicates=kinds == "table",
+        ).remember(connection, table)
+        return {str(name): str(declared).upper() for name, declared, _ in rows}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Do nothing, because the write lock already excludes other writers."""
