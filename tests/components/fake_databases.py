@@ -33,6 +33,7 @@ class Database:
     answer: Answer
     sent: list[str] = field(default_factory=list)
     values: list[Any] = field(default_factory=list)
+    bind_types: dict[str, dict[str, Any]] = field(default_factory=dict)
     connected: list[dict[str, Any]] = field(default_factory=list)
     """The settings of each connection that was opened."""
     closed: Event = field(default_factory=Event)
@@ -52,6 +53,7 @@ class Cursor:
         self.description: list[tuple[Any, ...]] | None = None
         self.rowcount = -1
         self.arraysize = 100
+        self._types: dict[str, Any] = {}
         self.lastrowid = None
         self.outputtypehandler: Any = None
 
@@ -63,6 +65,7 @@ class Cursor:
         else:
             self._database.sent.append(normalized)
             self._database.values.append(values)
+            self._database.bind_types[normalized] = self._types
             result = self._database.answer(normalized, values)
         if isinstance(result, Exception):
             raise result
@@ -87,7 +90,15 @@ class Cursor:
     def var(self, *_type: Any, **_more: Any) -> "Variable":
         return Variable()
 
-    def setinputsizes(self, *_sizes: Any, **_more: Any) -> None: ...
+    def fetchmany(self, size: int) -> list[tuple[Any, ...]]:
+        rows, self._rows = self._rows[:size], self._rows[size:]
+        return rows
+
+    def nextset(self) -> bool:
+        return False
+
+    def setinputsizes(self, *_sizes: Any, **types: Any) -> None:
+        self._types = types
 
     def close(self) -> None: ...
 
@@ -127,7 +138,7 @@ class AsyncCursor:
         self._cursor.executemany(statement, values)
 
     async def fetchmany(self, size: int) -> list[tuple[Any, ...]]:
-        return [row for _ in range(size) if (row := self._cursor.fetchone()) is not None]
+        return self._cursor.fetchmany(size)
 
     async def fetchall(self) -> list[tuple[Any, ...]]:
         found: list[tuple[Any, ...]] = self._cursor.fetchall()

@@ -58,6 +58,17 @@ async def test_later_loads_read_changes_ties_and_nulls(source):
     assert source.outcome.values == [[]]
 
 
+async def test_later_loads_keep_the_order_of_the_statement(source):
+    await source.insert((2, "10:00:00"), (1, "10:00:00"), (3, "10:00:00"))
+    for statement in (
+        "SELECT * FROM s ORDER BY at, s.id DESC -- newest first",
+        "WITH c AS (SELECT id AS n, at FROM s) SELECT c.n AS id, at FROM c ORDER BY c.n DESC, -n",
+    ):
+        for _ in range(2):
+            await source.ids(statement)
+            assert [row["id"] for row in source.outcome.values] == [3, 2, 1]
+
+
 async def test_a_lookback_finds_rows_that_were_committed_late(source):
     await source.insert((1, "10:00:00"))
     await source.ids(lookback="10m")

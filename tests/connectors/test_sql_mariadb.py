@@ -14,6 +14,7 @@ from tests.components.builders import performed
 from tests.connectors import mariadb_server
 from tests.connectors.mariadb_server import ROW, UPSERT, a_sql, error_of, query, rows
 from tests.connectors.programs import Program
+from tests.connectors.sql_steps import step
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -245,6 +246,24 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
     ):
         with pytest.raises(StepError, match=result):
             await call(routine, {}, parameters, key=f"of {routine} {parameters}")
+
+
+async def test_every_result_of_a_procedure_is_read(client: Sql, server: Program) -> None:
+    await query(
+        server.port,
+        "DROP PROCEDURE IF EXISTS report",
+        "CREATE PROCEDURE report(fails int, OUT n int) BEGIN SELECT 1 AS a; SELECT 2 AS b; "
+        "INSERT INTO late (flight) VALUES (UUID_SHORT() % 1000); SET n = 3; "
+        "IF fails THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'closed'; END IF; END",
+    )
+    fields = {"routine": "report", "parameters": {"fails": "fails"}}
+    with pytest.raises(StepError, match="closed"):
+        await step(client, "call", {"fails": 1}, **fields)
+    assert await rows(server) == []
+    assert await step(client, "call", {"fails": 0}, **fields) == [{"a": 1}]
+    for _ in range(2):
+        every = await step(client, "call", {"fails": 0}, results="all", exactly_once=True, **fields)
+        assert every == [{"results": [[{"a": 1}], [{"b": 2}], [{"n": 3}]]}]
 
 
 async def test_database_triggers_can_read_the_writer_name(client: Sql, server: Program) -> None:

@@ -32,8 +32,9 @@ def write(request, target, monkeypatch):
     """Return a function that writes rows and returns the sum of the receipts."""
     receipts = []
 
-    def record(_run, _flow, reply):
-        receipts.append(reply.receipt)
+    def record(_run, flow, reply):
+        if flow.facts.path == "write":
+            receipts.append(reply.receipt)
 
     async def run(config, given):
         receipts.clear()
@@ -124,6 +125,16 @@ async def test_partitions_leave_no_difference(target, write):
     assert await write(INSERT, rows(range(20))) == Receipt(20, 20)
     assert await write(UPSERT, rows(range(25))) == Receipt(25, 25)
     assert await target.ids() == list(range(25))
+
+
+@only("postgres", "mariadb")
+async def test_padded_keys_and_midnights_with_an_offset_find_their_rows(target, write):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id char(9), n date)")
+    given = rows(map(str, range(20)), "2026-04-01T00:00:00+02:00")
+    for _ in range(2):
+        assert await write("type: sql.upsert, table: t, match: [id, n]", given) == Receipt(20, 20)
+    assert await target.run("SELECT count(*) FROM t WHERE n = '2026-04-01'") == [(20,)]
 
 
 @only("sqlite")

@@ -115,6 +115,14 @@ async def looks(trigger: Any, client: Sql, cluster: Cluster, rounds: int, **more
     return context
 
 
+async def test_columns_may_be_named_in_another_case(client: Sql, database: Database) -> None:
+    await database.change("N1")
+    cluster, fields = Cluster(), CHANGES | {"key": "Number", "mark": "TAKEN"}
+    await looks(a_trigger("sql.watch", **fields), client, cluster, 1)
+    assert tails(cluster) == ["N1"]
+    assert await database.run("SELECT * FROM changes WHERE taken IS NULL") == []
+
+
 async def test_changes_are_taken_in_their_order_and_deleted(
     client: Sql, database: Database
 ) -> None:

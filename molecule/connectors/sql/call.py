@@ -1,6 +1,6 @@
 """The `sql.call` operation, which calls a stored function or procedure."""
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -9,15 +9,20 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
+from molecule.connectors.sql.dialects.first_rows import Result
+from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_row
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import parameter_values
-from molecule.connectors.sql.typed_rows import read_typed_rows
+from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.type_inheritance import inherited_types
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
 
 _NAME_PARTS_MAX: Final = 2
 
@@ -44,6 +49,13 @@ _NAME_PARTS_MAX: Final = 2
                 required=False,
             ),
             "rows": ROWS,
+            "results": Field.choice(
+                "`first` outputs the first result set, or else the output parameters. `all` "
+                "outputs one row whose field `results` lists every result set, followed by the "
+                "output parameters as a set of one row.",
+                ("first", "all"),
+                default="first",
+            ),
             "exactly_once": EXACTLY_ONCE,
         },
         effect=None,
@@ -86,6 +98,7 @@ class SqlCall:
         if self._arguments and self._parameters.items:
             raise InvalidConfig("arguments: cannot be combined with `parameters`")
         self._rows = config.text("rows")
+        self._outputs_all = config.text("results") == "all"
         self._exactly_once = config.boolean("exactly_once")
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         parts = self._routine.split(".")
@@ -119,21 +132,40 @@ class SqlCall:
                     client.dialect, connection, call.effect_key
                 )
                 return Reply(shape_output(stored or [], self._rows), "already done")
-            result = await client.dialect.call(connection, self._routine, request.body)
-            rows = await read_typed_rows(
-                connection, result, client.dialect, rows_max=client.rows_max
-            )
-            if rows is None:
-                # Not a `limit` error, which would leave a `once` effect in doubt. This call is
-                # rolled back.
-                raise StepError(
-                    f"the result has more than {client.rows_max} rows (rows_max)",
-                    error_class=ErrorClass.PERMANENT,
-                    error_code="rows_max",
-                )
+            returned = await client.dialect.call(connection, self._routine, request.body)
+            rows, left_out = await self._read(client, connection, returned)
             values = shape_output(list(rows), self._rows)
             if self._exactly_once:
                 await stored_results.store_result(
                     client.dialect, connection, call.effect_key, list(rows)
                 )
-        return Reply(values, f"{len(rows)} rows", types=rows.types)
+        note = f"; {left_out} later results are output only with `results: all`" if left_out else ""
+        return Reply(values, f"{len(rows)} rows{note}", types=rows.types)
+
+    async def _read(
+        self, client: Sql, connection: "AsyncConnection", returned: RoutineResults
+    ) -> tuple[TypedRows, int]:
+        """Return the rows to output, and the number of results that they leave out."""
+        if self._outputs_all:
+            sets = [list(await _rows(client, connection, one)) for one in returned.results]
+            return TypedRows([{"results": sets}]), 0
+        if not returned.results:
+            return TypedRows(), 0
+        first, *later = returned.results
+        rows = await _rows(client, connection, first)
+        if returned.joins_last and later and rows:
+            (parameters,) = await _rows(client, connection, later.pop())
+            rows[:] = [parameters | row for row in rows]
+        return rows, len(later)
+
+
+async def _rows(client: Sql, connection: "AsyncConnection", result: Result) -> TypedRows:
+    rows = await read_typed_rows(connection, result, client.dialect, rows_max=client.rows_max)
+    if rows is None:
+        # Not a `limit` error, which would leave a `once` effect in doubt. The call is rolled back.
+        raise StepError(
+            f"the result has more than {client.rows_max} rows (rows_max)",
+            error_class=ErrorClass.PERMANENT,
+            error_code="rows_max",
+        )
+    return rows

@@ -23,8 +23,6 @@ from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connectors.sql.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
 from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
-from molecule.connectors.sql.dialects.mysql.dialect import Mysql
-from molecule.connectors.sql.dialects.mysql.values import to_utc
 from molecule.connectors.sql.statement import Statement
 from molecule.definition.syntax import durations
 from molecule.model.encoding import payload
@@ -155,11 +153,20 @@ class IncrementalLoad:
         self._lower_bound = bound
         if bound is None:
             return cursor.statement, self._values
-        column = _quoted(self._column, dialect)
-        statement = cursor.statement.within(
-            "SELECT * FROM (\n", f") changed WHERE {column} >= :{_BOUND} OR {column} IS NULL"
-        )
+        column = self._quoted_column(dialect)
+        condition = f"{column} >= :{_BOUND} OR {column} IS NULL"
+        statement = self._select(dialect, "*", condition, is_ordered=True)
         return statement, {**self._values, _BOUND: _parameter(bound, dialect)}
+
+    def _quoted_column(self, dialect: Dialect) -> str:
+        return f"changed.{dialect.result_column(self._column, self._cursor.statement)}"
+
+    def _select(self, dialect: Dialect, columns: str, where: str, *, is_ordered: bool) -> Statement:
+        """Return a query on the result of the step's statement."""
+        inner = dialect.subquery(self._cursor.statement)
+        query = f"SELECT {columns} FROM (\n{inner.body}\n) changed WHERE {where}"  # noqa: S608 - quoted
+        parts = (inner.prefix, query, inner.order if is_ordered else "", inner.hints)
+        return self._cursor.statement.rewritten(" ".join(filter(None, parts)))
 
     def _accept(self, state: Mapping[str, Any]) -> bool:
         """Return whether a saved cursor applies to this load. If not, note the reason."""
@@ -179,16 +186,14 @@ class IncrementalLoad:
         self, dialect: Dialect, read: ReadRows, bound: str, known: Mapping[str, int]
     ) -> str | None:
         """Return `bound`, or a lower one if there are unread rows before it."""
-        column = _quoted(self._column, dialect)
+        column = self._quoted_column(dialect)
         where = f"{column} < :{_BOUND}"
         values = {**self._values, _BOUND: _parameter(bound, dialect)}
         if self._floor is not None:
             where += f" AND {column} >= :{_FLOOR}"
             values[_FLOOR] = _parameter(self._floor, dialect)
-        statement = self._cursor.statement.within(
-            f"SELECT {column} AS cursor_value, COUNT(*) AS cursor_rows FROM (\n",  # noqa: S608 - quoted
-            f") changed WHERE {where} GROUP BY {column}",
-        )
+        counted = f"{column} AS cursor_value, COUNT(*) AS cursor_rows"
+        statement = self._select(dialect, counted, f"{where} GROUP BY {column}", is_ordered=False)
         rows = await read(statement, values, 2 * _RECENT_VALUES_MAX)
         counts: Counter[str] = Counter()
         for value, count in map(dict.values, rows or ()):
@@ -297,14 +302,8 @@ def _is_time(text: str) -> bool:
     return TIME.fullmatch(text) is not None
 
 
-def _quoted(column: str, dialect: Dialect) -> str:
-    quote = "`" if isinstance(dialect, Mysql) else '"'
-    return f"changed.{quote}{column.replace(quote, quote * 2)}{quote}"
-
-
 def _parameter(bound: str, dialect: Dialect) -> Any:
     """Return the bound as a document value. SQLite would not compare a string with a number."""
     if NUMBER.fullmatch(bound):
         return exact_fraction(bound) if "." in bound else exact_integer(bound)
-    # With a zone, MySQL would run the query twice.
-    return to_utc(bound) if isinstance(dialect, Mysql) else bound
+    return dialect.time_parameter(bound)

@@ -70,6 +70,11 @@ class Statement:
         ]
         """The name of each placeholder, and the SQL between it and the next."""
 
+    @property
+    def body(self) -> str:
+        """The SQL without its terminator."""
+        return without_terminator(self.source)
+
     def fingerprint(self) -> str:
         """Return a digest of the SQL that ignores comments and the amount of white space."""
         sql = _QUOTED.sub(lambda quoted: " " if quoted[0][0] in "-/" else quoted[0], self.source)
@@ -91,10 +96,6 @@ class Statement:
             elif not enclosing or (all(enclosing) and match["count"] != "1"):
                 return clause
         return ""
-
-    def within(self, before: str, after: str) -> "Statement":
-        """Return the statement without its terminator, between two pieces of SQL."""
-        return self.rewritten(f"{before}{without_terminator(self.source)}\n{after}")
 
     def union(
         self, keys: Sequence[Mapping[str, Any]], column: str

@@ -77,6 +77,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("split", "size"): 8,
     ("sort", "keep_order"): 8,
     ("sql.call", "arguments"): 8,
+    ("sql.call", "results"): 9,
     ("sql.cdc", "adopt_slot"): 8,
     ("sql.query", "cursor"): 8,
     ("sql.query", "lookback"): 8,

@@ -23,6 +23,7 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.cursor_values import is_future
 from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.rows import table_clause
+from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
@@ -321,6 +322,12 @@ class ChangeTableSource:
     def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         # Include the content, because the table may be truncated and its numbering restarted.
         return Row(value, value[self._key], encode_value(_identity(value)), types=types)
+
+
+async def stored_names(client: Sql, table: str, names: Sequence[str]) -> list[str]:
+    """Return column names in the table's own case. A name without a column stays as it is."""
+    async with _open_view(client, table, ()) as view:
+        return [column_names.resolve([name], view.declared).get(name, name) for name in names]
 
 
 async def last_rows(

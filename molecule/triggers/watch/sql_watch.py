@@ -32,6 +32,7 @@ from molecule.triggers.watch.row_sources import (
     RowSource,
     WatermarkSource,
     last_rows,
+    stored_names,
 )
 from molecule.triggers.watch.sampling import TriggerSample, no_sample
 
@@ -135,7 +136,7 @@ class SqlWatch:
 
     async def run(self, context: TriggerContext) -> None:
         """Poll, submit and acknowledge rows until cancelled."""
-        rows = self._row_source(context.client)
+        rows = await self._row_source(context.client)
         group = f"{context.environment}/{context.process}/rows"
         store = ProgressStore(
             context, group, " ".join((self._table, self._watermark or "", self._key))
@@ -159,11 +160,12 @@ class SqlWatch:
 
     async def sample(self, client: Sql, count: int) -> TriggerSample:
         """Return the newest rows, and neither delete nor mark them."""
-        order = (self._watermark, self._key) if self._watermark else (self._key,)
+        named = (self._watermark, self._key) if self._watermark else (self._key,)
+        order = await stored_names(client, self._table, named)
         values = await last_rows(client, self._table, order, count)
         if not values:
             raise no_sample(f"the table {self._table} has no rows: add one first")
-        rows = [Row(value, value[self._key], b"") for value in values]
+        rows = [Row(value, value[order[-1]], b"") for value in values]
         return TriggerSample(self._table, self._documents(rows))
 
     def _documents(self, rows: Sequence[Row]) -> list[Document]:
@@ -172,15 +174,17 @@ class SqlWatch:
             for at, row in enumerate(rows)
         ]
 
-    def _row_source(self, client: Sql) -> RowSource:
+    async def _row_source(self, client: Sql) -> RowSource:
+        named = (self._key, self._watermark or "", self._mark or "")
+        key, watermark, mark = await stored_names(client, self._table, named)
         if self._watermark is None:
             return ChangeTableSource(
-                *(client, self._table, self._key, self._mark),
+                *(client, self._table, key, mark or None),
                 rows_max=self._rows_max,
                 per_batch=self._per_batch,
             )
         return WatermarkSource(
-            *(client, self._table, self._watermark, self._key),
+            *(client, self._table, watermark, key),
             margin_ms=self._margin_ms,
             from_end=self._from_end,
             rows_max=self._rows_max,

@@ -5,9 +5,14 @@ from typing import Any
 import pytest
 
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.oracle.errors import classify_error
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.builders import a_client, performed
 from tests.components.fake_databases import Database, OracleConnection, Rows
+from tests.connectors.sql_steps import query as select
+from tests.connectors.sql_steps import refused, step
+from tests.connectors.test_sql_incremental import Source
 
 oracledb = pytest.importorskip("oracledb", reason="the extra oracle is not installed")
 
@@ -29,6 +34,8 @@ def answers(statement: str, values: Any) -> Rows | int | Exception | None:
     """A table `late` without rows; all tables of keys are there."""
     if "all_tab_columns" in statement:
         return COLUMNS
+    if "all_synonyms" in statement:
+        return []
     if statement.startswith("UPDATE"):
         return 0
     return [{"ONE": 1}] if statement.startswith("SELECT") else 1
@@ -184,6 +191,67 @@ async def test_encryption_is_off_only_when_that_is_said(monkeypatch: pytest.Monk
     assert database.connected[0]["protocol"] == "tcp"
     with pytest.raises(InvalidConfig, match="separate ports with and without TLS"):
         a_client("sql", '{url: "oracle://u@h/d", tls: prefer}')
+
+
+async def test_strings_are_compared_as_char_and_names_in_any_case(monkeypatch) -> None:
+    client, database = await a_database(monkeypatch)
+    row = {"FLIGHT": "A", "MINUTES": 1}
+    await step(client, "upsert", row, table="late", match="FLIGHT")
+    await step(client, "delete", row, table="late", match="FLIGHT")
+    await select(client, "SELECT :note FROM late WHERE flight = :f", f="A", note="x" * 2_001)
+    await client.close()
+    for start in ("UPDATE", "DELETE", "SELECT :note"):
+        (statement,) = database.sent_with_prefix(start)
+        assert database.bind_types[statement] == {
+            statement.rpartition(":")[2]: oracledb.DB_TYPE_CHAR
+        }
+
+
+async def test_a_write_follows_synonyms(monkeypatch) -> None:
+    targets = {"ALIAS": ("NEXT", None), "NEXT": ("LATE", None), "FAR": ("LATE", "HQ")}
+
+    def synonyms(statement: str, values: Any) -> Any:
+        if "all_synonyms" in statement:
+            name, link = targets[values["object_name"]]
+            return [{"TABLE_OWNER": "ERP", "TABLE_NAME": name, "DB_LINK": link}]
+        if "all_tab_columns" in statement and set(values.values()) != {"ERP", "LATE"}:
+            return []
+        return answers(statement, values)
+
+    client, database = await a_database(monkeypatch, synonyms)
+    await step(client, "insert", {"minutes": "7"}, table="alias")
+    assert database.sent_with_prefix('INSERT INTO "ALIAS" ("MINUTES")')
+    assert list(database.values[-1].values()) == [7]
+    async with refused("database link HQ", ErrorClass.PERMANENT):
+        await step(client, "insert", {"minutes": 7}, table="far")
+    await client.close()
+
+
+@pytest.mark.parametrize(
+    ("cursor", "selected", "stored"),
+    [("seq", "*", "SEQ"), ("SEQ", "*", "SEQ"), ("seq", 'n AS "seq"', "seq")],
+)
+async def test_a_cursor_names_its_column_as_stored(monkeypatch, cursor, selected, stored) -> None:
+    def rows(statement: str, _values: Any) -> Any:
+        return [] if "GROUP BY" in statement else [{"ID": 1, stored: 5}]
+
+    client, database = await a_database(monkeypatch, rows)
+    await client.close()
+    source = Source(('{url: "oracle://u@h/d"}', None))
+    for _ in range(2):
+        assert await source.ids(f"SELECT {selected} FROM s", cursor=cursor) == [1]
+    assert f'changed."{stored}" >=' in database.sent_with_prefix("SELECT * FROM (")[0]
+
+
+@pytest.mark.parametrize(
+    ("message", "code"),
+    [
+        ("DPY-6005: cannot connect DPY-3001: Native Network Encryption and", "native_encryption"),
+        ("ORA-02091: transaction rolled back\nORA-02291: integrity constraint", "integrity"),
+    ],
+)
+def test_a_wrapped_error_is_classified_by_its_cause(message, code) -> None:
+    assert classify_error(oracledb.DatabaseError(message), committing=True).error_code == code
 
 
 def _told(code: int, name: str) -> Any:

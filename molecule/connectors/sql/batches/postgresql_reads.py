@@ -53,7 +53,7 @@ async def read(
 
     driver: Any = (await connection.get_raw_connection()).driver_connection
     numbers = count(1)
-    statement = statement.within("", "")
+    statement = statement.rewritten(f"{statement.body}\n")
     bound = statement.substitute(lambda name: cast(name, f"${next(numbers)}"))
     prepared, modifiers = await postgresql_description.prepare(driver, bound)
     attributes = prepared.get_attributes()

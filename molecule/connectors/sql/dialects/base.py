@@ -15,16 +15,18 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import unquote, urlsplit
 
 from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.support import tls
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy import ColumnElement, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
     from molecule.connectors.sql.dialects.first_rows import Result
+    from molecule.connectors.sql.dialects.routine_results import RoutineResults
     from molecule.connectors.sql.statement import Statement
 
 EFFECTS_TABLE: Final = "molecule_effects"
@@ -145,6 +147,18 @@ class Dialect(ABC):
         If `limit` is given, the statement only reads, and rows beyond the limit are not needed.
         """
 
+    def result_column(self, name: str, _statement: "Statement", /) -> str:
+        """Return the quoted name of the query's column that documents have as the field `name`."""
+        return '"' + name.replace('"', '""') + '"'
+
+    def time_parameter(self, value: str) -> str:
+        """Return an ISO 8601 date or time in a form that compares with any such column."""
+        return value
+
+    def subquery(self, statement: "Statement") -> Subquery:
+        """Return the parts of a query for its use in a FROM clause."""
+        return Subquery(statement.body)
+
     def can_join_keys(self, _statement: "Statement", /) -> bool:
         """Return whether `join_keys` takes thousands of keys for this query."""
         return False
@@ -163,8 +177,8 @@ class Dialect(ABC):
     @abstractmethod
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
-        """Call a stored function or procedure and return its rows."""
+    ) -> "RoutineResults":
+        """Call a stored function or procedure and return its results."""
 
     @abstractmethod
     def value(self, name: str, value: Any, declared: ColumnType) -> "Any | ColumnElement[Any]":

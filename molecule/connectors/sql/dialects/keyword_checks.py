@@ -15,6 +15,7 @@ _LITERALS_AND_COMMENTS: Final = re.compile(
     r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|\[[^\]]*\]|--[^\n]*|/\*.*?\*/", re.DOTALL
 )
 _WORD: Final = re.compile(r"(?<![\w@:$#])[A-Za-z]+(?![\w$#])")
+_ROW_WRITES: Final = frozenset({"INSERT", "UPDATE", "DELETE", "MERGE"})
 _WRITE: Final = re.compile(
     "INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|REVOKE|EXEC|EXECUTE|CALL|BEGIN|"
     "COMMIT|ROLLBACK"
@@ -29,6 +30,12 @@ def keywords(statement: str) -> list[str]:
 def first_keyword(statement: str) -> str:
     """Return the statement's first word, or "" if it has none."""
     return next(iter(keywords(statement)), "")
+
+
+def changes_rows(statement: str) -> bool:
+    """Return whether a statement is an INSERT, UPDATE, DELETE or MERGE, possibly after a WITH."""
+    words = keywords(statement)
+    return not _ROW_WRITES.isdisjoint(words if words[:1] == ["WITH"] else words[:1])
 
 
 def reject_writes(

@@ -68,7 +68,7 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
     if isinstance(value, bool):
         return "true" if value else "false"
     if kind in kinds.dates:
-        return _parse_timestamp(name, value, declared).date()
+        return _parse_timestamp(name, value, declared, in_utc=False).date()
     if kind in kinds.timestamps or kind in kinds.zoned_timestamps:
         text = _timestamp_text(name, value, declared)
         return f"{text}+00:00" if kind in kinds.zoned_timestamps else text
@@ -169,6 +169,11 @@ def excerpt(value: Any) -> str:
     return str(value)[:_EXCERPT_LENGTH]
 
 
+def shortest_utc(value: str) -> str:
+    """Return a time in UTC without a zone or trailing zeros, which coarser types would refuse."""
+    return _timestamp_text("cursor", value, "timestamp").rstrip("0").removesuffix(".")
+
+
 def _timestamp_text(name: str, value: Any, declared: str) -> str:
     """Return a timestamp in UTC, with as many fractional digits as the column has.
 
@@ -182,10 +187,10 @@ def _timestamp_text(name: str, value: Any, declared: str) -> str:
     return f"{seconds.isoformat()}.{fraction or 0}"
 
 
-def _parse_timestamp(name: str, value: Any, declared: str) -> dt.datetime:
-    """Parse an ISO timestamp or date and return it in UTC."""
+def _parse_timestamp(name: str, value: Any, declared: str, *, in_utc: bool = True) -> dt.datetime:
+    """Parse an ISO timestamp or date."""
     try:
         timestamp = dt.datetime.fromisoformat(str(value).strip())
-        return timestamp.replace(tzinfo=timestamp.tzinfo or dt.UTC).astimezone(dt.UTC)
+        return timestamp.astimezone(dt.UTC) if in_utc and timestamp.tzinfo else timestamp
     except (ValueError, OverflowError):
         raise mismatch(name, f"{excerpt(value)!r} is not a timestamp or date", declared) from None

@@ -25,8 +25,9 @@ from molecule.connectors.sql.dialects.base import (
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql import routines, statements
 from molecule.connectors.sql.dialects.mysql.driver import connect
-from molecule.connectors.sql.dialects.mysql.values import column_value
+from molecule.connectors.sql.dialects.mysql.values import column_value, to_utc
 from molecule.connectors.sql.dialects.server import ServerDialect
+from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.connectors.sql.statement import Statement
 
@@ -215,6 +216,18 @@ class Mysql(ServerDialect):
         if _is_mariadb(connection):
             return await super().insert_row(connection, target, row, wanted)
         return await _insert_and_select(connection, target, row, wanted)
+
+    def result_column(self, name: str, _statement: Statement, /) -> str:
+        """Return the name in backticks."""
+        return f"`{name.replace('`', '``')}`"
+
+    def time_parameter(self, value: str) -> str:
+        """Return a time in UTC, because a zone would make the query run twice."""
+        return to_utc(value)
+
+    def subquery(self, statement: Statement) -> Subquery:
+        """Repeat ORDER BY outside, because MariaDB ignores it in a subquery."""
+        return Subquery.with_outer_order(statement.body)
 
     def check_statement(self, statement: str) -> None:
         """Reject statements such as DDL, which implicitly commit the whole transaction."""

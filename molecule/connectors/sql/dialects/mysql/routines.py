@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql.values import column_value
+from molecule.connectors.sql.dialects.routine_results import RoutineResults, all_result_sets
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROUTINE: Final = """
@@ -28,8 +28,8 @@ _ROUTINE: Final = """
 
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
-) -> "CursorResult[Any]":
-    """Call a routine and return its first result set, or else its OUT parameters.
+) -> RoutineResults:
+    """Call a routine and return its result sets and its OUT parameters.
 
     Every parameter that is not OUT requires a value.
     """
@@ -49,9 +49,8 @@ async def call(
     quoted_name = ".".join(f"`{part}`" for part in routine.split("."))
     if catalog_rows[0]["kind"] == "FUNCTION":
         placeholders = ", ".join(f":{each}" for each in arguments)
-        return await connection.execute(
-            text(f"SELECT {quoted_name}({placeholders}) AS `{name}`"), arguments
-        )
+        query = f"SELECT {quoted_name}({placeholders}) AS `{name}`"
+        return RoutineResults.of(await connection.execute(text(query), arguments))
     out_names = [str(row["name"]) for row in parameters if row["mode"] != "IN"]
     for out in out_names:
         await connection.execute(
@@ -62,12 +61,12 @@ async def call(
         for row in parameters
     )
     await connection.exec_driver_sql("SAVEPOINT molecule_call")
-    result = await connection.execute(text(f"CALL {quoted_name}({placeholders})"), arguments)
+    results = await all_result_sets(connection, f"CALL {quoted_name}({placeholders})", arguments)
     await _check_not_committed(connection, routine)
-    if result.returns_rows or not out_names:
-        return result
-    columns = ", ".join(f"@molecule_{out} AS `{out}`" for out in out_names)
-    return await connection.exec_driver_sql(f"SELECT {columns}")
+    if out_names:
+        columns = ", ".join(f"@molecule_{out} AS `{out}`" for out in out_names)
+        results.append(await connection.exec_driver_sql(f"SELECT {columns}"))
+    return RoutineResults(results)
 
 
 def _bind_arguments(

@@ -20,6 +20,7 @@ _INTEGER_TYPES: Final = frozenset(
 _DECIMAL_TYPES: Final = frozenset({"decimal", "numeric"})
 _FLOAT_TYPES: Final = frozenset({"float", "double"})
 _BINARY_TYPE: Final = re.compile("blob|binary|geom|point|linestring|polygon|vector")
+_DAY_OF_TIMESTAMP: Final = re.compile(r"(\d{4}-\d\d-\d\d)[T ]\d\d:[\d:.]+(?:Z|[+-][\d:]{2,5})?")
 _TIMESTAMP_TYPES: Final = frozenset({"datetime", "timestamp"})
 
 
@@ -43,6 +44,8 @@ def column_value(name: str, value: Any, declared: str) -> Any:
         return "true" if value else "false"
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):
         return to_utc(value, modifiers(declared)[0] or 0)
+    if kind == "date" and (day := _DAY_OF_TIMESTAMP.fullmatch(str(value))):
+        return day[1]
     return str(value)
 
 

@@ -18,11 +18,13 @@ from molecule.connectors.sql.dialects.base import (
     split_table_name,
     statement_error,
 )
+from molecule.connectors.sql.dialects.oracle import catalog, routines
 from molecule.connectors.sql.dialects.oracle import errors as oracle_errors
-from molecule.connectors.sql.dialects.oracle import routines
 from molecule.connectors.sql.dialects.oracle import values as oracle_values
 from molecule.connectors.sql.dialects.oracle.values import TIMESTAMP_FORMAT, column_value
 from molecule.connectors.sql.dialects.server import ServerDialect
+from molecule.connectors.sql.dialects.value_conversion import shortest_utc
+from molecule.connectors.sql.statement import Statement
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
@@ -37,13 +39,14 @@ _SESSION: Final = (
 _NO_COMMIT: Final = "ALTER SESSION DISABLE COMMIT IN PROCEDURE"
 """Makes a COMMIT inside a procedure fail, because it could not be rolled back."""
 _CONNECT_S: Final = 10
+_CHAR_BYTES_MAX: Final = 2_000
 _LOCK_SLOTS: Final = 256
 _HAS_TABLES: Final = "molecule_has_tables"
 _LOCKS_TABLE: Final = "molecule_locks"
 _LOCK_SLOTS_QUERY: Final = f"SELECT LEVEL - 1 AS place FROM dual CONNECT BY LEVEL <= {_LOCK_SLOTS}"  # noqa: S608 - a constant
 _COLUMNS: Final = """
     SELECT column_name AS name, data_type AS kind, data_scale AS scale FROM all_tab_columns
-    WHERE table_name = :table_name
+    WHERE table_name = :object_name
         AND owner = COALESCE(:schema_name, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
     ORDER BY column_id
 """
@@ -61,6 +64,7 @@ class Oracle(ServerDialect):
 
     call = staticmethod(routines.call)
     value = staticmethod(column_value)
+    time_parameter = staticmethod(shortest_utc)
     document_value = staticmethod(oracle_values.document_value)
     watermark_text = staticmethod(oracle_values.watermark_text)
     classify_error = staticmethod(oracle_errors.classify_error)
@@ -85,6 +89,7 @@ class Oracle(ServerDialect):
         engine.dialect.identifier_preparer = _upper_case_preparer(engine.dialect)
         event.listen(engine.sync_engine, "connect", _begin_session)
         event.listen(engine.sync_engine, "before_cursor_execute", keyword_checks.reject_writes)
+        event.listen(engine.sync_engine, "before_cursor_execute", _bind_like_literals)
         return engine
 
     async def _connect(self, *_address: Any, **_options: Any) -> Any:
@@ -156,17 +161,13 @@ class Oracle(ServerDialect):
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the type of each column in lower case, with whole numbers as `integer`."""
-        from sqlalchemy import text
-
         schema, table = split_table_name(table)
-        names = {
-            "table_name": to_catalog_name(table),
-            "schema_name": schema and to_catalog_name(schema),
-        }
-        rows = await connection.execute(text(_COLUMNS), names)
+        rows = await catalog.describe(
+            connection, _COLUMNS, schema and to_catalog_name(schema), to_catalog_name(table)
+        )
         return {
             from_catalog_name(str(row["name"])): _declared_type(str(row["kind"]), row["scale"])
-            for row in rows.mappings()
+            for row in rows
         }
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
@@ -196,6 +197,11 @@ class Oracle(ServerDialect):
             select(*wanted).where(row_id == func.chartorowid(insert_result.scalar_one()))
         )
         return dict(selected.mappings().one())
+
+    def result_column(self, name: str, statement: Statement, /) -> str:
+        """Return the name in the case that Oracle stores, unless the query itself quotes it."""
+        exact = super().result_column(name, statement)
+        return exact if exact in statement.source else to_catalog_name(exact)
 
     def check_statement(self, statement: str) -> None:
         """Reject statements such as DDL, which implicitly commit the whole transaction."""
@@ -235,6 +241,23 @@ def _upper_case_preparer(dialect: Any) -> Any:
             return str(super().quote_identifier(to_catalog_name(value)))
 
     return Preparer(dialect)
+
+
+def _bind_like_literals(
+    _connection: Any, cursor: Any, statement: str, values: Any, context: Any, _many: Any
+) -> None:
+    """Bind strings as CHAR, because a VARCHAR2 never equals the padded value of a CHAR column."""
+    import oracledb
+
+    if not isinstance(values, dict) or context.isinsert or statement.startswith("BEGIN"):
+        return
+    strings = [
+        name
+        for name, value in values.items()
+        if isinstance(value, str) and 0 < len(value.encode(errors="replace")) <= _CHAR_BYTES_MAX
+    ]
+    if strings:
+        cursor.setinputsizes(**dict.fromkeys(strings, oracledb.DB_TYPE_CHAR))
 
 
 def _begin_session(connection: Any, _record: Any) -> None:

@@ -3,6 +3,7 @@
 A connection lost before the commit request is a definite failure, because the server rolls back.
 """
 
+import re
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import statement_error, transient_error
@@ -24,6 +25,9 @@ _UNAVAILABLE: Final = frozenset(
 """The server is out of disk, memory or sessions, is starting or stopping, or is read-only."""
 _CREDENTIAL: Final = frozenset({1005, 1017, 1045, 28000, 28001, 28002, 28003, 28009, 28040})
 _INTEGRITY: Final = frozenset({DUPLICATE, 1400, 1407, 2290, 2291, 2292})
+_FAILED_COMMIT: Final = re.compile(r"ORA-02091: .*?ORA-([0-9]{5})")
+"""Wraps the error of a deferred constraint."""
+_NATIVE_ENCRYPTION: Final = ("Native Network Encryption", "ORA-12660")
 _VALUE: Final = frozenset(
     {910, 1401, 1426, 1438, 1455, 1460, 1461, 1465, 1476, 1722, 6502, 12899, 24816, 40441}
     | set(range(1810, 1900))
@@ -56,6 +60,15 @@ def classify_error(failure: Exception, *, committing: bool) -> StepError:
     """Classify a database error as a `StepError`."""
     code, name = error_number(failure), _full_code(_driver_error(failure))
     message = " ".join(str(_driver_error(failure)).split()) or type(failure).__name__
+    if (cause := _FAILED_COMMIT.match(message)) and int(cause[1]) in _INTEGRITY:
+        code = int(cause[1])
+    if any(phrase in message for phrase in _NATIVE_ENCRYPTION):
+        return StepError(
+            f"{message}. The server requires Native Network Encryption, which the driver lacks; "
+            "put the port of a TLS (TCPS) listener in the url, and set `tls: verify`",
+            error_class=ErrorClass.PERMANENT,
+            error_code="native_encryption",
+        )
     if code in _ROLLED_BACK:
         return transient_error(message, "conflict", sent=False)
     if code in _LOCKED or name == _TIMED_OUT:

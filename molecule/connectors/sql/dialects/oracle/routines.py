@@ -5,11 +5,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
+from molecule.connectors.sql.dialects.oracle import catalog
 from molecule.connectors.sql.dialects.oracle.values import column_value
+from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.expression.expression import data_error
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROUTINE: Final = """
@@ -18,7 +19,7 @@ _ROUTINE: Final = """
     LEFT JOIN all_arguments a ON a.object_id = o.object_id AND a.data_level = 0
         AND a.data_type IS NOT NULL
     WHERE o.owner = COALESCE(:schema_name, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
-        AND o.object_name = :routine_name AND o.object_type IN ('FUNCTION', 'PROCEDURE')
+        AND o.object_name = :object_name AND o.object_type IN ('FUNCTION', 'PROCEDURE')
     ORDER BY a.position
 """
 _RESULT: Final = "molecule_result"
@@ -26,7 +27,7 @@ _RESULT: Final = "molecule_result"
 
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
-) -> "CursorResult[Any]":
+) -> RoutineResults:
     """Call a routine and return one row with its return value and OUT parameters.
 
     Omitted parameters use their defaults. An IN OUT parameter that is given a value is not
@@ -35,10 +36,9 @@ async def call(
     from sqlalchemy import outparam, text
 
     schema, _, name = routine.rpartition(".")
-    catalog_result = await connection.execute(
-        text(_ROUTINE), {"schema_name": schema.upper() or None, "routine_name": name.upper()}
+    catalog_rows = await catalog.describe(
+        connection, _ROUTINE, schema.upper() or None, name.upper()
     )
-    catalog_rows = catalog_result.mappings().all()
     if not catalog_rows:
         message = f"function or procedure {routine} does not exist"
         raise statement_error(message)
@@ -73,14 +73,15 @@ async def call(
     )
     result = await connection.execute(statement, arguments)
     if not out_parameters:
-        return result
+        return RoutineResults(())
     filled: Any = result
     arguments = {
         name if parameter == _RESULT else parameter: _rebindable(filled.out_parameters[parameter])
         for parameter in out_parameters
     }
     columns = ", ".join(f":{parameter} AS {parameter}" for parameter in arguments)
-    return await connection.execute(text(f"SELECT {columns} FROM dual"), arguments)  # noqa: S608 - names come from the catalog
+    query = f"SELECT {columns} FROM dual"  # noqa: S608 - names come from the catalog
+    return RoutineResults.of(await connection.execute(text(query), arguments))
 
 
 def _rebindable(value: Any) -> Any:

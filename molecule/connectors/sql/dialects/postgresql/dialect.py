@@ -23,6 +23,7 @@ from molecule.connectors.sql.dialects.postgresql import parameters as postgresql
 from molecule.connectors.sql.dialects.postgresql import results as postgresql_results
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType, TypeCatalog
 from molecule.connectors.sql.dialects.postgresql.values import as_text
+from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.dialects.server import ServerDialect
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
@@ -33,7 +34,7 @@ from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import Destination
 
 if TYPE_CHECKING:
-    from sqlalchemy import ColumnElement, CursorResult
+    from sqlalchemy import ColumnElement
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable"}
@@ -272,9 +273,10 @@ class Postgresql(ServerDialect):
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
-    ) -> "CursorResult[Any]":
+    ) -> RoutineResults:
         """Call a routine with named arguments. Omitted parameters use their defaults."""
-        return await postgresql_parameters.call(connection, self._types, routine, values)
+        result = await postgresql_parameters.call(connection, self._types, routine, values)
+        return RoutineResults.of(result)
 
     async def run_statement(
         self,

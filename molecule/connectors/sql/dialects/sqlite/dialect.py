@@ -18,6 +18,7 @@ from molecule.connectors.sql.dialects.base import (
     transient_error,
 )
 from molecule.connectors.sql.dialects.interception import Interception
+from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.dialects.value_conversion import (
     INT64,
     excerpt,
@@ -33,7 +34,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _MAGIC: Final = b"SQLite format 3\0"
@@ -198,7 +198,7 @@ class Sqlite(Dialect):
         connection: "AsyncConnection",  # noqa: ARG002 - there is nothing to call
         routine: str,
         values: Mapping[str, Any],  # noqa: ARG002 - the library's signature
-    ) -> "CursorResult[Any]":
+    ) -> RoutineResults:
         """Raise `StepError`, because SQLite has no stored routines."""
         raise statement_error(
             f"cannot call {routine}: SQLite has no stored functions or procedures"

@@ -3,57 +3,122 @@
 Each connection has its own thread, so its calls run in order, even after a cancelled call.
 SQLAlchemy loads this module when a connection is opened. The underscore hides it from component
 discovery, because it imports an optional library.
+
+Invariant: a statement succeeds only after all of its results were read, because the driver reports
+an error only with the result that contains it.
 """
 
 import asyncio
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Self
+from typing import Any, Final, Self
 
 from sqlalchemy.connectors.asyncio import (
     AsyncAdapt_dbapi_connection,
     AsyncAdapt_dbapi_cursor,
     AsyncAdapt_dbapi_module,
+    AsyncAdapt_dbapi_ss_cursor,
     AsyncAdapt_terminate,
 )
+from sqlalchemy.dialects.mssql.base import MSExecutionContext
 from sqlalchemy.dialects.mssql.mssqlpython import MSDialect_mssqlpython
 from sqlalchemy.util import await_only
 
+from molecule.connectors.sql.dialects import keyword_checks
+
+_COUNT_COLUMN: Final = "molecule_row_count"
+_COUNT: Final = f"\n;SELECT @@ROWCOUNT AS {_COUNT_COLUMN}"
+"""Follows each write, because the first row count that the server sends may be a trigger's."""
+
 
 class Cursor:
-    """An async wrapper of the driver's cursor."""
+    """An async wrapper of the driver's cursor, which skips results that have no columns."""
 
-    def __init__(self, connection: "Connection", raw: Any) -> None:
+    def __init__(self, connection: "Connection") -> None:
         self._connection = connection
-        self._raw = raw
+        self._raw = connection.raw.cursor()
+        self._results: deque[tuple[Any, list[Any]]] = deque()
+        self.description: Any = None
+        self.rowcount = -1
 
     async def __aenter__(self) -> Self:
         return self
 
     def __getattr__(self, name: str) -> Any:
-        """Delegate attributes that need no round trip, such as `description` and `rowcount`."""
+        """Delegate attributes that need no round trip, such as `arraysize`."""
         return getattr(self._raw, name)
 
     async def execute(self, statement: str, values: Any = None) -> None:
         """Execute one statement."""
         arguments = () if values is None else (values,)
-        await self._connection.run(self._raw.execute, statement, *arguments)
+        await self._connection.run(self._execute, statement, *arguments)
 
     async def executemany(self, statement: str, values: Any) -> None:
         """Execute the statement once for each set of values."""
         await self._connection.run(self._raw.executemany, statement, values)
+        await self._connection.run(self._read_results)
 
     async def fetchall(self) -> Any:
-        """Return all remaining rows."""
-        return await self._connection.run(self._raw.fetchall)
+        """Return the rows of the current result set."""
+        return self._results[0][1]
 
-    async def nextset(self) -> Any:
-        """Advance to the statement's next result set, if there is one."""
-        return await self._connection.run(self._raw.nextset)
+    async def nextset(self) -> None:
+        """Advance to the next result set. After the last one, `description` is None."""
+        self._results.popleft()
+        self.description = self._results[0][0] if self._results else None
 
     async def close(self) -> None:
         """Close the cursor and discard any remaining rows."""
         await self._connection.run(self._raw.close)
+
+    def _execute(self, statement: str, *values: Any) -> None:
+        is_write = keyword_checks.changes_rows(statement)
+        self._raw.execute(statement + _COUNT if is_write else statement, *values)
+        self._read_results()
+
+    def _read_results(self) -> None:
+        raw, self._results = self._raw, deque()
+        self.rowcount = raw.rowcount
+        while True:
+            if raw.description and raw.description[0][0] == _COUNT_COLUMN:
+                self.rowcount = raw.fetchall()[0][0]
+                raw.nextset()
+                break
+            if raw.description:
+                self._results.append((raw.description, raw.fetchall()))
+            if not raw.nextset():
+                break
+            self.rowcount = -1
+        self.description = self._results[0][0] if self._results else None
+
+
+class StreamingCursor(Cursor):
+    """A cursor that fetches the rows of its first result set on demand."""
+
+    _has_rows = False
+
+    async def fetchmany(self, size: int) -> Any:
+        """Return the next rows."""
+        return await self._connection.run(self._fetch, size)
+
+    def _execute(self, statement: str, *values: Any) -> None:
+        self._raw.execute(statement, *values)
+        while not self._raw.description and self._raw.nextset():
+            pass
+        self.description = self._raw.description
+        self._has_rows = bool(self.description)
+
+    def _fetch(self, size: int) -> Any:
+        rows: list[Any] = []
+        # A short page may be followed by an error, which only the next fetch reports.
+        while self._has_rows and len(rows) < size:
+            page = self._raw.fetchmany(size - len(rows))
+            rows += page
+            self._has_rows = bool(page)
+            while not page and self._raw.nextset():
+                pass
+        return rows
 
 
 class Connection:
@@ -78,7 +143,7 @@ class Connection:
 
     def cursor(self) -> Cursor:
         """Create a cursor, which needs no round trip."""
-        return Cursor(self, self.raw.cursor())
+        return Cursor(self)
 
     async def commit(self) -> None:
         """Commit the transaction."""
@@ -103,9 +168,22 @@ class Connection:
             self.raw.close()
 
 
+class _StreamingCursorAdapter(AsyncAdapt_dbapi_ss_cursor):
+    __slots__ = ()
+
+    def _make_new_cursor(self, connection: Any) -> Any:
+        return StreamingCursor(connection)
+
+
+class _ExecutionContext(MSExecutionContext):
+    def create_server_side_cursor(self) -> Any:
+        return self._dbapi_connection.cursor(server_side=True)
+
+
 class _ConnectionAdapter(AsyncAdapt_terminate, AsyncAdapt_dbapi_connection):
     __slots__ = ()
     _cursor_cls = AsyncAdapt_dbapi_cursor
+    _ss_cursor_cls = _StreamingCursorAdapter
 
     @property
     def autocommit(self) -> bool:
@@ -143,6 +221,8 @@ class Dialect(MSDialect_mssqlpython):
     driver = "molecule"
     is_async = True
     has_terminate = True
+    supports_server_side_cursors = True
+    execution_ctx_cls = _ExecutionContext
     supports_statement_cache = True
 
     @classmethod

@@ -23,6 +23,9 @@ from molecule.connectors.sql.dialects.sqlserver import errors as sqlserver_error
 from molecule.connectors.sql.dialects.sqlserver import routines
 from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
 from molecule.connectors.sql.dialects.sqlserver.values import column_value
+from molecule.connectors.sql.dialects.subqueries import Subquery
+from molecule.connectors.sql.dialects.value_conversion import shortest_utc
+from molecule.connectors.sql.statement import Statement
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
@@ -77,6 +80,7 @@ class SqlServer(ServerDialect):
 
     call = staticmethod(routines.call)
     value = staticmethod(column_value)
+    time_parameter = staticmethod(shortest_utc)
     watermark_text = staticmethod(sqlserver_values.watermark_text)
     is_read_only_error = staticmethod(sqlserver_errors.is_read_only)
     classify_error = staticmethod(sqlserver_errors.classify_error)
@@ -118,7 +122,7 @@ class SqlServer(ServerDialect):
             **_TLS[self._server.tls],
         }
         connection_string = ";".join(
-            f"{name}={{{value.replace('}', '}}')}}}" for name, value in options.items()
+            f"{name}={{{value.replace('}', '}}')}}}" for name, value in options.items() if value
         )
         return mssql_python.connect(connection_string, timeout=_CONNECT_S)
 
@@ -196,6 +200,10 @@ class SqlServer(ServerDialect):
         status = (await connection.execute(text(_LOCK), parameters)).scalar_one()
         if status < 0:
             raise transient_error(f"{row}: locked by another writer", "locked", sent=False)
+
+    def subquery(self, statement: Statement) -> Subquery:
+        """Return the query without the clauses that a subquery may not have."""
+        return Subquery.for_sqlserver(statement.body)
 
     def check_statement(self, statement: str) -> None:
         """Reject statements that end the transaction. DDL is transactional and is allowed."""

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
+from molecule.connectors.sql.dialects.routine_results import RoutineResults, all_result_sets
 from molecule.connectors.sql.dialects.sqlserver.values import DECLARED_TYPE, argument_value
 from molecule.expression.expression import data_error
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROUTINE: Final = f"""
@@ -31,8 +31,8 @@ _WIDEST_TYPES: Final = {
 
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
-) -> "CursorResult[Any]":
-    """Call a routine and return its first result set, or its OUTPUT parameters if any."""
+) -> RoutineResults:
+    """Call a routine and return its result sets and its OUTPUT parameters."""
     from sqlalchemy import text
 
     quoted_name = quoted(routine)
@@ -55,8 +55,10 @@ async def call(
             parameter, value, str(parameters[parameter]["declared"]).lower()
         )
     if catalog_rows[0]["kind"] == "P":
-        return await connection.execute(
-            text(_procedure_batch(quoted_name, parameters, arguments)), arguments
+        batch = _procedure_batch(quoted_name, parameters, arguments)
+        return RoutineResults(
+            await all_result_sets(connection, batch, arguments),
+            joins_last=any(row["is_output"] for row in parameters.values()),
         )
     for parameter in parameters:
         if parameter not in arguments:
@@ -68,12 +70,11 @@ async def call(
     if catalog_rows[0]["kind"] != "FN":
         # The names come from the database's own catalog.
         query = f"SELECT * FROM {quoted_name}({placeholders})"  # noqa: S608
-        return await connection.execute(text(query), arguments)
-    # Without a schema, the name is taken for a built-in function.
-    owner = "" if "." in routine else "[dbo]."
-    return await connection.execute(
-        text(f"SELECT {owner}{quoted_name}({placeholders}) AS [{name}]"), arguments
-    )
+    else:
+        # Without a schema, the name is taken for a built-in function.
+        owner = "" if "." in routine else "[dbo]."
+        query = f"SELECT {owner}{quoted_name}({placeholders}) AS [{name}]"
+    return RoutineResults.of(await connection.execute(text(query), arguments))
 
 
 def quoted(name: str) -> str:
@@ -92,7 +93,7 @@ def _procedure_batch(
 ) -> str:
     """Build the batch that executes a procedure. Omitted parameters use their defaults."""
     out_names = [parameter for parameter, row in parameters.items() if row["is_output"]]
-    # Otherwise row counts would precede the result set.
+    # Each row count would be a further result to read.
     lines = ["SET NOCOUNT ON;"]
     for parameter in out_names:
         declared = str(parameters[parameter]["declared"]).lower()

@@ -1,0 +1,88 @@
+"""Move the clauses that a subquery may not have, or that it ignores, to the query around it."""
+
+import re
+from collections.abc import Iterator
+from itertools import groupby
+from typing import Final, NamedTuple
+
+_COMMENT: Final = r"--[^\n]*|/\*.*?\*/"
+_QUOTED_NAME: Final = r'"(?:[^"]|"")*"|`[^`]*`|\[(?:[^\]]|\]\])*\]'
+_TOKEN: Final = re.compile(rf"({_COMMENT})|'(?:[^']|'')*'|{_QUOTED_NAME}|[\w@:$#]+|\S", re.DOTALL)
+_NAME: Final = re.compile(rf"\w+|{_QUOTED_NAME}")
+
+
+class Subquery(NamedTuple):
+    """A query in parts: `prefix SELECT ... FROM (body) ... order hints`."""
+
+    body: str
+    prefix: str = ""
+    order: str = ""
+    hints: str = ""
+
+    @classmethod
+    def with_outer_order(cls, sql: str) -> "Subquery":
+        """Repeat the query's ORDER BY outside, as far as it names columns of the result."""
+        return cls(sql, order=_outer_order([token[0] for token in _top_level(sql)]))
+
+    @classmethod
+    def for_sqlserver(cls, sql: str) -> "Subquery":
+        """Move WITH, ORDER BY and OPTION outside."""
+        starts: dict[str, int] = {}
+        for token in _top_level(sql):
+            starts.setdefault(token[0].upper(), token.start())
+        start = starts.get("SELECT", 0) if next(iter(starts), "") == "WITH" else 0
+        end = starts.get("OPTION", len(sql))
+        # With TOP or OFFSET, the order selects rows and is allowed.
+        stop = end if starts.keys() & {"TOP", "OFFSET"} else starts.get("ORDER", end)
+        order = cls.with_outer_order(sql[start:end]).order
+        return cls(sql[start:stop], sql[:start], order, sql[end:])
+
+
+def _top_level(sql: str) -> Iterator[re.Match[str]]:
+    """Yield the tokens outside of comments and parentheses, and each outermost `)`."""
+    depth = 0
+    for token in _TOKEN.finditer(sql):
+        depth += (token[0] == "(") - (token[0] == ")")
+        if not depth and not token[1]:
+            yield token
+
+
+def _outer_order(tokens: list[str]) -> str:
+    words = [token.upper() for token in tokens]
+    if not {"SELECT", "FROM", "ORDER"} <= set(words):
+        return ""
+    start = words.index("SELECT") + 1
+    selected = _items(tokens[start + (words[start] == "DISTINCT") : words.index("FROM")])
+    terms = []
+    for term in _items(tokens[words.index("ORDER") + 2 :]):
+        direction = [term.pop()] if term[-1].upper() in ("ASC", "DESC") else []
+        if (column := _result_column(term, selected)) is None:
+            break
+        terms.append(" ".join([column, *direction]))
+    return f"ORDER BY {', '.join(terms)}" if terms else ""
+
+
+def _result_column(term: list[str], selected: list[list[str]]) -> str | None:
+    """Return the name or position under which the result has a column such as `o.id`."""
+    is_column = term and all(map(_NAME.fullmatch, term[::2])) and set(term[1::2]) <= {"."}
+    if not is_column:
+        return None
+    wanted, items = _folded(term), list(map(_folded, selected))
+    if term[0].isdecimal() or any(item[-1:] == wanted for item in items):
+        return term[0]
+    for item, written in zip(items, selected, strict=True):
+        if item in (wanted, wanted[-1:], ["*"], [*wanted[:-1], "*"]):
+            return term[-1]
+        if item[:-1] in (wanted, [*wanted, "as"]) and _NAME.fullmatch(written[-1]):
+            return written[-1]
+    return None
+
+
+def _folded(tokens: list[str]) -> list[str]:
+    return [token.strip('"`[]').lower() for token in tokens]
+
+
+def _items(tokens: list[str]) -> list[list[str]]:
+    """Split tokens at commas."""
+    runs = groupby(tokens, ",".__eq__)
+    return [list(run) for is_comma, run in runs if not is_comma]
