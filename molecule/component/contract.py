@@ -103,6 +103,10 @@ class StepContext:
     """The documents that a list step has rejected, or None if a bad document fails the step."""
     groups: list[Callable[[], Iterable[Any]]] | None = field(default=None, kw_only=True)
     """If records are tracked, receives `Grouping.memberships` of a step that forms groups."""
+    unread: list[tuple[Document, Iterable["FailedRecord"]]] | None = field(
+        default=None, kw_only=True
+    )
+    """Receives the records of a document that `split` cannot parse, if they may fail alone."""
 
     def reject(self, document: Document, error: StepError) -> None:
         """Apply `on_error` to one input of a list step, which must then leave that input out.

@@ -50,6 +50,7 @@ class BadPart:
     document: Document
     reason: str
     details: error_details.Details | None = None
+    fields: dict[str, str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,4 +140,4 @@ class PartReader:
         raw = self._document.child(record_key(record), record.content)
         raw = Document(raw.id, raw.value, "application/octet-stream", raw.properties)
         details = error_details.from_facts(record_facts(record, self.name))
-        return BadPart(raw, f"{self.name}:{record.place}: {record.reason}", details)
+        return BadPart(raw, f"{self.name}:{record.place}: {record.reason}", details, record.fields)

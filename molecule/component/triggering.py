@@ -69,6 +69,8 @@ class BadRecord:
     number: int = 0
     facts: Mapping[str, Any] | None = None
     """The value that `$trigger` would have had for this record."""
+    fields: Mapping[str, str] | None = None
+    """The fields that were readable, by which erasure recognises the record."""
 
 
 @dataclass(frozen=True, slots=True)

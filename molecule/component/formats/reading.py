@@ -12,6 +12,8 @@ from itertools import chain
 from typing import Any, Final
 
 from molecule.component import time_limit
+from molecule.component.contract import FailedRecord
+from molecule.component.failed_records import BAD_RECORD
 from molecule.component.formats.decompression import decompress
 from molecule.component.formats.delimited.columnar_reading import LineBuffer
 from molecule.component.formats.delimited.reading import csv_records
@@ -289,6 +291,20 @@ def _value(content: bytes, options: ReadOptions) -> Any:
     if options.format == "json":
         return parse_json(content)
     return content.decode(options.codec)
+
+
+def failed_record(
+    record: BadRecord, position: int, file: str, options: ReadOptions
+) -> FailedRecord:
+    """Return the dead letter of a record, as a string if it can be decoded."""
+    try:
+        value: str | bytes = record.content.decode(options.codec).rstrip("\r\n")
+    except UnicodeDecodeError:
+        value = record.content
+    details = {fact: str(one) for fact, one in record_facts(record, file).items() if one}
+    location = f"{file}:{record.place}" if file else record.location
+    message = f"{location}: {record.reason}"
+    return FailedRecord(position, value, BAD_RECORD, message, details, fields=record.fields)
 
 
 def record_facts(record: BadRecord, file: str) -> dict[str, Any]:

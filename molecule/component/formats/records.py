@@ -157,6 +157,8 @@ class BadRecord(_Numbered):
     """The cell reference for Excel input, such as `Sheet!C5`."""
     member: str = ""
     """The name of the archive member that holds the record, if the input is an archive."""
+    fields: dict[str, str] | None = field(default=None, kw_only=True, compare=False, repr=False)
+    """The fields of a delimited row by their position in the header, which may be the wrong one."""
 
     @property
     def size_bytes(self) -> int:

@@ -20,10 +20,10 @@ from typing import Any, BinaryIO, Final
 from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
-from molecule.component.failed_records import BAD_RECORD, FailedRecordList
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.failed_records import FailedRecordList
 from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read_all, record_facts
+from molecule.component.formats.reading import failed_record, read_all, record_facts
 from molecule.component.formats.records import (
     CHARSETS,
     COMPRESSIONS,
@@ -320,23 +320,13 @@ def _valid(
     position = 0
     for record in records:
         if isinstance(record, BadRecord):
-            message, facts = f"{name}:{record.place}: {record.reason}", record_facts(record, name)
+            bad = failed_record(record, position, name, options)
             if failed is None:
-                raise data_error(message, field="path", **facts)
-            details = {fact: str(value) for fact, value in facts.items() if value}
-            failed.append(
-                FailedRecord(position, _raw(record, options), BAD_RECORD, message, details)
-            )
+                raise data_error(bad.message, field="path", **record_facts(record, name))
+            failed.append(bad)
         else:
             yield record
         position += len(record.value) if isinstance(record, RecordBlock) else 1
-
-
-def _raw(record: BadRecord, options: ReadOptions) -> str | bytes:
-    try:
-        return record.content.decode(options.codec).rstrip("\r\n")
-    except UnicodeDecodeError:
-        return record.content
 
 
 def _build_list(records: Iterable[Record], builder: ListBuilder) -> tuple[Any, ...]:

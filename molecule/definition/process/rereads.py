@@ -46,7 +46,7 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
             if not step_roles.delivers(step):
                 continue
             reads[source.path] = is_list
-            clearing = _clearing_steps(every, step)
+            clearing = clearing_steps(every, step)
             if step.effect is Effect.ONCE or step.effect_key is not None:
                 continue
             if clearing or _overwrites(step):
@@ -58,7 +58,7 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
                 sources[source.path] = RowSource(step.path, is_list, combined_by)
                 keyed.add(step.path)
     for step in every if reads else ():
-        for path in _clearing_steps(every, step):
+        for path in clearing_steps(every, step):
             # A refresh starts again in full, so its target ends up equal to the new read.
             harmless.update((path, step.path))
             for repeated in (path, step.path):
@@ -92,7 +92,7 @@ def _overwrites(step: StepNode) -> bool:
     return _verb(step) in _OVERWRITING_VERBS or step.type in ("http.request", "object.put")
 
 
-def _clearing_steps(every: list[StepNode], write: StepNode) -> list[str]:
+def clearing_steps(every: list[StepNode], write: StepNode) -> list[str]:
     """Return the steps that delete, in every run, the rows that an insert then writes."""
     table = write.config.text("table") if write.type == "sql.insert" else ""
     if inserting := _INSERTING.search(_statement(write)):

@@ -6,14 +6,16 @@ list step gets all batches in one call. All functions must run inside `Run.with_
 
 from dataclasses import replace
 from itertools import takewhile
+from typing import Literal
 
-from molecule.definition.process.model import StepNode
+from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.batches import progress
 from molecule.engine.control import blocks, unpacking
 from molecule.engine.flow import (
     block_results,
     early_return,
     error_catching,
+    redriven_variables,
     step_contexts,
     step_outcomes,
     variable_access,
@@ -46,6 +48,21 @@ def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
     return True
 
 
+def carry(run: Run, sequence: Sequence, node: StepNode) -> Literal["", "start", "resume"]:
+    """Return how a list step, such as `running_total`, shares its state with redrives."""
+    if not (run.facts.has_key_sets and getattr(node.component, "carries_state", False)):
+        return ""
+    block = sequence.parent
+    while block is not None and block.node.spec.per not in ("block:each", "block:rounds"):
+        block = block.sequence.parent
+    if block is not None or run.facts.part_of:
+        return ""  # Each iteration has a state of its own.
+    if redriven_variables.is_redrive(run):
+        return "resume"
+    rejects = node.on_error in (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT)
+    return "start" if rejects or run.dead_letter_count else ""
+
+
 def waits_to_claim(run: Run, sequence: Sequence, *, is_loose: bool) -> bool:
     """Return True while the long input of a `dedup` step is not committed.
 
@@ -75,6 +92,8 @@ def proceed(run: Run, frame: Batched) -> None:
     if is_whole and run.ledger.journal is not None:
         sequence.groups = []
         context = replace(context, groups=sequence.groups)
+    if step_outcomes.collects_unread(sequence, node):
+        context = replace(context, unread=sequence.unread)
     is_shared = step_contexts.share_names(run, sequence, documents)
     names_of = None if is_shared else step_contexts.NameResolver(run, sequence).names
     keeps_parents = run.process.definition.reads_parent
@@ -91,6 +110,8 @@ def proceed(run: Run, frame: Batched) -> None:
             frame.failure,
             keeps_parents,
             key_ends,
+            carry=carry(run, sequence, node),
+            has_dead_letters=run.dead_letter_count > 0,
         ),
     )
 
@@ -140,6 +161,9 @@ def _apply(run: Run, frame: Batched, outcome: BatchOutcome) -> bool:
     has_undo = outcome.parents and any(step.undo for step in run.process.definition.all_steps())
     for parent in run.lists.documents(outcome.parents) if has_undo else outcome.parents:
         run.register_parent(sequence, parent)
+    step_outcomes.dead_letter_unread(run, sequence)
+    if sequence.dropped:
+        return False
     for row in outcome.failed:
         frame.failed = frame.failed or row.failure
         continuing = step_outcomes.apply_on_error(run, sequence, node, row.document, row.failure)

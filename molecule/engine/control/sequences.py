@@ -6,6 +6,7 @@ Invariant: nothing starts in a dropped sequence or a closing execution, except t
 and `undo`.
 """
 
+from dataclasses import replace
 from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
@@ -87,6 +88,9 @@ def advance(run: Run, sequence: Sequence) -> None:
     if mapped := getattr(node.component, "mapped_fields", ()):
         run.warnings[node.path] = missing_fields.warning(mapped, sequence.documents, run.lists)
     if run.process.definition.retries_bodies:
+        if failure := body_retries.check_combined_list(run, sequence, node):
+            run.fail_step(sequence, failure)
+            return
         body_retries.before_step(sequence, node)
     if is_loose or (run.load is not None and sequence.documents.has_batches):
         if unpacking.needs_documents(run, sequence, node):
@@ -107,8 +111,17 @@ def advance(run: Run, sequence: Sequence) -> None:
         return
     if streaming.should_stream(sequence):
         streaming.start(run, sequence)
-        return
-    _start_local(run, sequence, node)
+    elif node.spec.keeps and pure_steps.carry(run, sequence, node):
+        _start_as_batches(run, sequence, node)
+    else:
+        _start_local(run, sequence, node)
+
+
+def _start_as_batches(run: Run, sequence: Sequence, node: StepNode) -> None:
+    def start() -> None:
+        pure_steps.start(run, sequence, node)
+
+    run.with_batches(node, start)
 
 
 def _join_list(run: Run, sequence: Sequence, node: StepNode) -> bool:
@@ -117,11 +130,7 @@ def _join_list(run: Run, sequence: Sequence, node: StepNode) -> bool:
     rejects_rows = run.facts.batches and error_catching.rejects_rows(sequence, node)
     needs_rows = rejects_rows or (run.facts.batches and run.ledger.journal is not None)
     if needs_rows and not is_empty and unpacking.takes_whole_batches(node):
-
-        def start() -> None:
-            pure_steps.start(run, sequence, node)
-
-        run.with_batches(node, start)
+        _start_as_batches(run, sequence, node)
         return False
     if failure := whole_list_operations.join(sequence, node):
         run.fail_step(sequence, failure)
@@ -204,7 +213,9 @@ def on_step_ran(run: Run, frame: Local, event: StepRan) -> None:
     if others and any(isinstance(outcome, EndExecution) for outcome in others):
         early_return.stop(run, frame.sequence)
         return
-    _apply_outcomes(run, frame, event.outcomes)
+    step_outcomes.dead_letter_unread(run, frame.sequence)
+    if not frame.sequence.dropped:
+        _apply_outcomes(run, frame, event.outcomes)
 
 
 def _record_in_timeline(run: Run, frame: Local, event: StepRan | None, detail: str = "") -> None:
@@ -262,6 +273,8 @@ def _run_step(run: Run, frame: Local) -> None:
         )
     else:
         contexts_of = step_contexts.for_documents(run, sequence, node, documents)
+        if step_outcomes.collects_unread(sequence, node):
+            contexts_of = tuple(replace(one, unread=sequence.unread) for one in contexts_of)
     run.call(frame, RunStep(call, node, documents, contexts_of))
 
 

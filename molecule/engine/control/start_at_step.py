@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
 
+from molecule.definition.process import rereads, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.block_results import into_field
@@ -51,6 +52,11 @@ class RedriveRequest:
     """The final state of the execution that produced the dead letter. Empty if an operator chose
     the start step, and is therefore assumed to know what was compensated before it.
     """
+
+    @property
+    def is_unsubmitted(self) -> bool:
+        """Whether a trigger set the document aside, so that no step has run for it."""
+        return (self.stood_at, self.failed_at, self.error_code) == ("", "trigger", "bad_record")
 
     @property
     def may_be_done(self) -> bool:
@@ -98,7 +104,17 @@ def check_redrive(definition: ProcessDefinition, redrive: RedriveRequest) -> Non
             "after that step (from), or accept this (repeat)",
             steps=steps,
         )
-    again = [] if redrive.may_repeat else list(_repeated_once_steps(definition, redrive))
+    if not redrive.may_repeat and (steps := ", ".join(_steps_for_whole_list(definition, redrive))):
+        raise Conflict(
+            f"these steps would take this single document for its whole list: {steps}; correct "
+            "the source and run it again, start after them (from), or accept this (repeat)",
+            steps=steps,
+        )
+    again = (
+        []
+        if redrive.may_repeat or redrive.is_unsubmitted
+        else list(_repeated_once_steps(definition, redrive))
+    )
     if again:
         steps = ", ".join(again)
         raise Conflict(
@@ -211,6 +227,21 @@ def _list_comparing_steps(definition: ProcessDefinition, redrive: RedriveRequest
     first = paths.index(redrive.begins_at) if redrive.begins_at in paths else 0
     for place, node in enumerate(definition.all_steps()):
         if place > first and node.kind == "operation" and node.spec.per == "list":
+            yield node.path
+
+
+def _steps_for_whole_list(definition: ProcessDefinition, redrive: RedriveRequest) -> Iterator[str]:
+    """Yield the steps that need the other documents of a watched file or of an iteration."""
+    every = list(definition.all_steps())
+    paths = [node.path for node in every]
+    later = every[paths.index(redrive.begins_at) if redrive.begins_at in paths else 0 :]
+    around = _locate(definition.steps, redrive.begins_at)[:-1]
+    loops = tuple(f"{one.node.path}/" for one in around if one.node.spec.per == "block:each")
+    clearing = {path for node in every for path in rereads.clearing_steps(every, node)}
+    for node in later:
+        has_total = getattr(node.component, "carries_state", False)
+        needs_file = has_total or step_roles.combines(node) or node.path in clearing
+        if (redrive.is_unsubmitted and needs_file) or (has_total and node.path.startswith(loops)):
             yield node.path
 
 

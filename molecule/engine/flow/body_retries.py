@@ -7,15 +7,18 @@ marked before that step starts, so the checkpoint that holds the step's intent a
 from collections.abc import Iterator
 from typing import Final
 
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode
-from molecule.engine.flow import error_catching
+from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.flow.step_contexts import EMPTY
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import BODY, DELAY, Block, Paused, Sequence, Try
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
+from molecule.engine.state.written_files import WrittenFile
 from molecule.model.document import Document, is_batch
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.naming.ids import DocumentId
 
 _ALL: Final = "all:"
@@ -35,6 +38,42 @@ def before_step(sequence: Sequence, node: StepNode) -> None:
         is_partial = node.effect is Effect.IDEMPOTENT and block.caught and _combines(block)
         if is_partial or node.is_unrepeatable:
             _mark(block, sequence.documents.items)
+
+
+def check_combined_list(run: Run, sequence: Sequence, node: StepNode) -> Failure | None:
+    """Fail a retry that would write a combined list without inputs that it had before.
+
+    The list has the id of its first document, so it could get a new effect key.
+    """
+    is_keyed = node.effect is Effect.IDEMPOTENT and node.effect_key is None
+    if not is_keyed or node.path in run.process.definition.rereads.renewed:
+        return None
+    block = sequence.parent
+    while block is not None:
+        if isinstance(block, Try) and block.node.retries_body and block.stage == BODY:
+            earlier = step_roles.before(block.node.paths[BODY], node.path)
+            if any(map(step_roles.combines, earlier)) and not _claim_list(run, block, node):
+                message = (
+                    f"an earlier try of step {block.node.path} sent this list with documents that "
+                    "have now failed, so the target could store the others twice; retry the "
+                    "execution, or give this step an `effect_key`"
+                )
+                return Failure(ErrorClass.TRANSIENT_UNKNOWN, "source_changed", message, node.path)
+        block = block.sequence.parent
+    return None
+
+
+def _claim_list(run: Run, block: Try, node: StepNode) -> bool:
+    """Remember how many inputs a list lacks; return False if another try had a different list."""
+    iterations = step_contexts.iterations_at(run, block.sequence)
+    name = f"{block.node.path}/{block.inputs[0].id}{iterations}"
+    missing = len(block.lost.ids | {entry.id for entry in block.caught})
+    sent = WrittenFile(node.path, name, str(missing), str(block.attempt))
+    if run.written.conflict(sent) is not None:
+        return False
+    if not block.caught:  # Otherwise `before_step` rules out a retry of the list's documents.
+        run.written.add(sent)
+    return True
 
 
 def on_dead_letter(sequence: Sequence, document: Document) -> None:

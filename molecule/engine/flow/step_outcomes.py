@@ -166,6 +166,21 @@ def apply_on_error(
             return []
 
 
+def collects_unread(sequence: Sequence, node: StepNode) -> bool:
+    """Start `sequence.unread` if the step sets aside the records that it cannot parse."""
+    if not node.spec.streams or node.on_error in (OnError.FAIL, OnError.CONTINUE):
+        return False
+    sequence.unread = [] if node.output.mode is OutputMode.REPLACE else None
+    return sequence.unread is not None
+
+
+def dead_letter_unread(run: Run, sequence: Sequence) -> None:
+    """Apply `on_error` to the records that the last call could not parse."""
+    unread, sequence.unread = sequence.unread, None
+    for document, records in unread or ():
+        dead_letter_records(run, sequence, document, records)
+
+
 def dead_letter_records(
     run: Run, sequence: Sequence, document: Document, records: Iterable[FailedRecord]
 ) -> None:

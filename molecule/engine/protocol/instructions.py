@@ -8,7 +8,7 @@ Invariant: a `once` request is performed only after the `Commit` with its intent
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 from molecule.component.contract import Request, StepContext
 from molecule.component.failed_records import RecordBlock
@@ -202,6 +202,9 @@ class RunBatches:
     keeps_parents: bool = False
     key_ends: tuple[str, str] = ("", "")
     """The text before and after a document's id in its effect key."""
+    carry: Literal["", "start", "resume"] = ""
+    """Whether a list step keeps its final state for redrives, or continues from that state."""
+    has_dead_letters: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -19,7 +19,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from molecule.component.child_execution import PART
-from molecule.component.contract import Request
+from molecule.component.contract import FailedRecord, Request
 from molecule.component.streaming_split import START, Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
@@ -84,6 +84,8 @@ class Sequence:
     """The number of inputs that have left the current step, because they failed or are in doubt."""
     groups: list[Callable[[], Iterable[Any]]] | None = None
     """The `StepContext.groups` of the current step."""
+    unread: list[tuple[Document, Iterable[FailedRecord]]] | None = None
+    """The `StepContext.unread` of the current call."""
 
     def __post_init__(self) -> None:
         self.is_incomplete = self.is_incomplete or (

@@ -15,6 +15,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.encoding import key_sets, payload
 from molecule.model.errors import StepError
 
 
@@ -23,6 +24,25 @@ class _Total:
     reset_key: Any
     sum: Decimal = Decimal(0)
     is_text: bool = False
+
+
+@dataclass(slots=True)
+class _Totals:
+    carried: dict[str, list[Any]]
+    """The totals of earlier runs, with digests instead of keys, which may identify a person."""
+    current: dict[str, _Total]
+
+    def get(self, key: str, reset_key: Any) -> _Total:
+        if (total := self.current.get(key)) is not None:
+            return total if total.reset_key == reset_key else _Total(reset_key)
+        earlier = self.carried.get(_digest(key)) if self.carried else None
+        if earlier is None or earlier[0] != _digest(reset_key):
+            return _Total(reset_key)
+        return _Total(reset_key, Decimal(earlier[1]), earlier[2])
+
+
+def _digest(value: Any) -> str:
+    return key_sets.digest(payload.encode_value(None if value is NOTHING else value)).hex()
 
 
 @step(
@@ -63,6 +83,8 @@ class _Total:
 class RunningTotal(BatchListStep):
     """Adds up in list order."""
 
+    carries_state = True
+
     def __init__(self, config: Config) -> None:
         self._into = config.text("into")
         self._of = config.optional_expression("of")
@@ -71,7 +93,22 @@ class RunningTotal(BatchListStep):
 
     def process_long_list(self, source: LongList) -> Iterator[Document]:
         """Yield each document with its total."""
-        totals: dict[str, _Total] = {}
+        return self.process_from(self.load_state(b""), source)
+
+    def load_state(self, content: bytes) -> _Totals:
+        """Reverse `dump_state`. Empty content gives the state at the start of a list."""
+        return _Totals(payload.decode_value(content) if content else {}, {})
+
+    def dump_state(self, totals: _Totals) -> bytes:
+        """Encode the totals from which a redrive continues."""
+        current = {
+            _digest(key): [_digest(total.reset_key), str(total.sum), total.is_text]
+            for key, total in totals.current.items()
+        }
+        return payload.encode_value(totals.carried | current)
+
+    def process_from(self, totals: _Totals, source: LongList) -> Iterator[Document]:
+        """Yield each document with its total, and update `totals`."""
         for rows in source.batches():
             names = source.context(rows).names
             for document in rows.documents():
@@ -82,17 +119,13 @@ class RunningTotal(BatchListStep):
                 else:
                     yield document.with_value(value)
 
-    def _add(
-        self, totals: dict[str, _Total], document: Document, names: Names
-    ) -> Mapping[str, Any]:
+    def _add(self, totals: _Totals, document: Document, names: Names) -> Mapping[str, Any]:
         fields = document.fields
         if fields is None:
             raise data_error("into: the document is not an object; parse it first", field="into")
         key = self._by.text(document, names) if self._by else ""
         reset_key = self._reset.value(document, names) if self._reset else None
-        total = totals.get(key)
-        if total is None or total.reset_key != reset_key:
-            total = _Total(reset_key)
+        total = totals.get(key, reset_key)
         amount = self._of.value(document, names) if self._of else 1
         if amount not in (NOTHING, None, ""):
             if (number := decimal_of(amount)) is None:
@@ -100,5 +133,5 @@ class RunningTotal(BatchListStep):
                 raise data_error(message, field="of")
             total.sum = exact_sum((total.sum, number))
             total.is_text |= type(amount) is str
-        totals[key] = total
+        totals.current[key] = total
         return {**fields, self._into: document_value(total.sum, as_text=total.is_text)}

@@ -7,9 +7,9 @@ from itertools import islice
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
+from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read_all, record_facts
+from molecule.component.formats.reading import failed_record, read_all, record_facts
 from molecule.component.formats.records import (
     CHARSETS,
     COMPRESSIONS,
@@ -35,6 +35,7 @@ _PARTS_MAX: Final = 100_000
 _RECORD_BYTES_MAX: Final = 16 * 1024 * 1024
 _REPEATED_LENGTH_MAX: Final = 64 * 1024 * 1024
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
+_ROW_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "excel"})
 _Part = tuple[Any, FieldTypes]
 """A value, and the field types that its file declares."""
 
@@ -100,7 +101,9 @@ _Part = tuple[Any, FieldTypes]
         errors=(
             "`data`: a record is malformed, reported with its line. `limit`: more than "
             "`max` parts. For content stored in the cluster, such as a file read with "
-            "`large`, a bad record fails on its own and `max` does not apply."
+            "`large`, a bad record fails on its own and `max` does not apply. Otherwise, "
+            "`on_error: dead_letter`, `fail_document` and `drop` apply to a bad row of CSV, "
+            "JSON Lines, fixed-width or Excel content alone."
         ),
         by_row=True,
         example=Example(
@@ -140,7 +143,15 @@ class Split:
         if len(parts) > self._max:
             message = f"split: more than {self._max} parts (max)"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
-        return [Emit(None, part_of(document, index, *part)) for index, part in enumerate(parts)]
+        valid = [part for part in parts if not isinstance(part, FailedRecord)]
+        if context.unread is not None and len(valid) < len(parts):
+            failed = [
+                replace(part, position=position)
+                for position, part in enumerate(parts)
+                if isinstance(part, FailedRecord)
+            ]
+            context.unread.append((document, failed))
+        return [Emit(None, part_of(document, index, *part)) for index, part in enumerate(valid)]
 
     def declared(self) -> ReadOptions:
         """Return the options for parsing a stored binary document into records.
@@ -170,11 +181,13 @@ class Split:
             return iter(())
         return ((item, NO_TYPES) for item in (value if isinstance(value, list) else [value]))
 
-    def _records(self, document: Document, context: StepContext) -> Iterator[_Part]:
+    def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
         for name, content in select_contents(document, self._from, self._files):
             yield from self._parse(name, content, context)
 
-    def _parse(self, name: str, content: str | bytes, context: StepContext) -> Iterator[_Part]:
+    def _parse(
+        self, name: str, content: str | bytes, context: StepContext
+    ) -> Iterator[_Part | FailedRecord]:
         options = self._options()
         if isinstance(content, str):
             content, options = content.encode(), replace(options, charset="utf-8", is_text=True)
@@ -184,10 +197,11 @@ class Split:
         try:
             for record in read_all([content], options):
                 if isinstance(record, BadRecord):
-                    location = f"{name}:{record.place}" if name else record.location
-                    raise data_error(
-                        f"{location}: {record.reason}", field="format", **record_facts(record, name)
-                    )
+                    bad = failed_record(record, 0, name, options)
+                    if context.unread is None or self._format not in _ROW_FORMATS:
+                        raise data_error(bad.message, field="format", **record_facts(record, name))
+                    yield bad
+                    continue
                 for value in self._line_parts(record.value) if is_lines else [record.value]:
                     yield value, record.types
         except UnreadableInput as error:

@@ -109,6 +109,8 @@ class FileProgress:
         """Add a record that could not be parsed to the pending dead letters."""
         location = f"{self.content.source.display_name}:{record.place}"
         self.add_dead_letter(record.number, location, record.reason, record.content)
+        facts = _record_facts(self.trigger, self.content.source.display_name, record)
+        self.bad[-1] = replace(self.bad[-1], facts=facts, fields=record.fields)
 
     def add_dead_letter(self, number: int, location: str, reason: str, content: Any) -> None:
         """Add the content found at `location` to the pending dead letters."""
@@ -123,8 +125,7 @@ class FileProgress:
         )
 
 
-def record_document(trigger: str, file: str, at: int, record: records.Record) -> Document:
-    """Build the document that a trigger submits for a record of a file."""
+def _record_facts(trigger: str, file: str, record: records.ReadResult) -> dict[str, Any]:
     facts = {
         "name": trigger,
         "file": file,
@@ -133,6 +134,12 @@ def record_document(trigger: str, file: str, at: int, record: records.Record) ->
     }
     if record.member:
         facts["member"] = record.member
+    return facts
+
+
+def record_document(trigger: str, file: str, at: int, record: records.Record) -> Document:
+    """Build the document that a trigger submits for a record of a file."""
+    facts = _record_facts(trigger, file, record)
     media_type = "application/json"
     if isinstance(record.value, bytes):
         media_type = "application/octet-stream"

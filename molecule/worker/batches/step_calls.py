@@ -22,8 +22,10 @@ from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.exact_equality import ExactKey
+from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches import row_steps
 from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.batches.carried_state import CarriedState
 from molecule.worker.batches.list_claims import ListClaims
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.runtime import component_calls
@@ -65,6 +67,9 @@ def run(
         )
         if step.type == "dedup" and source.count:
             return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())
+        if item.carry and source.count:
+            state = CarriedState(item, source, store, cluster.key_sets(EffectKey(step.path)))
+            return call.finish(state.resume() if item.carry == "resume" else state.start())
         return call.finish(step.component.process_long_list(source) if source.count else ())
     except StepError as error:
         return failures.from_error(error).at(step.path)

@@ -404,6 +404,8 @@ class TriggerRunner(TriggerContext):
 
     async def _bad_record(self, bad: BadRecord) -> c.DeadLetter:
         properties: dict[str, Any] = {"place": bad.place}
+        if bad.fields:
+            properties["fields"] = bad.fields
         if bad.facts is not None:
             properties[TRIGGER_PROPERTY] = bad.facts
         document = Document(bad.id, bad.content, properties=properties)

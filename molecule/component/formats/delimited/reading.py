@@ -8,7 +8,7 @@ import csv
 from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import dropwhile
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from molecule.component.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.component.formats.delimited.detection import COMMENT_PREFIXES
@@ -28,6 +28,9 @@ from molecule.component.formats.records import (
 )
 from molecule.component.formats.text_input import NumberedLine
 from molecule.component.formats.totals_rows import ColumnSums, has_totals_label
+
+_KEY_LENGTH_MAX: Final = 256
+"""The fields of a bad row are kept only to find its business keys."""
 
 
 def csv_records(
@@ -218,7 +221,9 @@ class _RecordBuilder:
                     if (declared := declared_type(kind, value.get(name)))
                 }
                 return Record(number, line, value, len(content), part=part, types=types)
-        return BadRecord(number, line, reason, content, column, part=part)
+        pairs = zip(self._table.names, map(str.strip, fields), strict=False)
+        readable = {name: text for name, text in pairs if name and len(text) <= _KEY_LENGTH_MAX}
+        return BadRecord(number, line, reason, content, column, part=part, fields=readable)
 
     def _structure_problem(self, row: Row) -> str:
         _, content, fields, error = row

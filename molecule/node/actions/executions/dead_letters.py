@@ -9,6 +9,7 @@ as in the original execution.
 
 import hashlib
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.access.grants import Resource
@@ -17,6 +18,7 @@ from molecule.cluster.handlers.executions import dead_letter_commands
 from molecule.cluster.rules.executions import dead_letter_resolution, event_reruns
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
@@ -153,7 +155,7 @@ class DeadLetterActions:
             ),
         )
         if dead_letter_commands.previous_redrive_outcome(self._state(), command) is None:
-            await self._fill_command(command, name, row, fields)
+            await self._fill_command(command, name, row, fields, content)
             command.input.CopyFrom(
                 await self._payloads.payload(content, execution=command.execution)
             )
@@ -170,8 +172,8 @@ class DeadLetterActions:
             refused = dead_letter_resolution.check_resolvable(self._state(), command.redrive.letter)
             if refused is not None:
                 raise rejections.rejection_error(refused, letter=name, execution=row.execution)
-            await self._content(name, row, fields)
-            await self._fill_command(command, name, row, fields)
+            content = await self._content(name, row, fields)
+            await self._fill_command(command, name, row, fields, content)
         except MoleculeError as error:
             if not error.definite or error.retryable:
                 raise
@@ -187,35 +189,26 @@ class DeadLetterActions:
 
         The document keeps its id and properties.
         """
-        if row.error_code == _BAD_RECORD_CODE and row.step == _TRIGGER_STEP:
-            raise WrongState(
-                f"dead letter {name} never reached a process, so it cannot be redriven "
-                f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
-                "the file or message again, then discard the dead letter"
-            )
+        original = await self._payloads.read_row(row)
+        if _is_from_trigger(row):
+            original = _as_trigger_input(name, row, original)
         if row.error_code == _BAD_RECORD_CODE and "document" not in fields:
             raise WrongState(
                 f"dead letter {name} is a record that could not be read ({row.error}). Redrive it "
                 "with the corrected record as its document, or fix the file and discard it"
             )
-        original = await self._payloads.read_row(row)
         if "document" not in fields:
             return original
         (document,) = payload.decode_documents(original)
         value = payload.decode_value(lossless_json.dumps(fields["document"]))
         return payload.encode_documents([document.with_value(value)])
 
-    async def _fill_command(
-        self,
-        command: c.SubmitExecution,
-        name: str,
-        row: DeadLetterRow,
-        fields: RedriveArguments,
-    ) -> None:
-        """Fill in the version and starting step of a redrive command.
+    async def _inherit_keys(
+        self, command: c.SubmitExecution, name: str, row: DeadLetterRow, fields: RedriveArguments
+    ) -> str:
+        """Copy the keys of the execution that failed, and return its state.
 
-        The origin (from which effect keys derive), concurrency key and business keys are copied
-        from the execution that failed.
+        They are the origin, from which effect keys derive, the concurrency key and business keys.
         """
         try:
             original = await self._reads.read(GET_EXECUTION, row.execution, {})
@@ -234,6 +227,31 @@ class DeadLetterActions:
                 "this dead letter and redrive those of that execution, or process its document "
                 "a second time (repeat)"
             )
+        command.origin, command.concurrency_key = original["origin"], original["concurrency_key"]
+        command.priority = original["priority"]
+        command.track.update(original["track"])
+        command.came_at_ms = LONG_AGO_MS if original.get("assume") else 0
+        return str(original["state"])
+
+    async def _evaluate_keys(self, command: c.SubmitExecution, content: bytes) -> None:
+        """Give a record that never had an execution the keys that a submission would have."""
+        (stamp,) = (await self._evaluate(command, w.EvaluateDoor(inputs=[content]))).stamps
+        if stamp.code:
+            raise InvalidInput(stamp.message)
+        command.concurrency_key = stamp.concurrency_key
+        command.track.update(stamp.track)
+
+    async def _fill_command(
+        self,
+        command: c.SubmitExecution,
+        name: str,
+        row: DeadLetterRow,
+        fields: RedriveArguments,
+        content: bytes,
+    ) -> None:
+        """Fill in the version, the keys and the starting step of a redrive command."""
+        is_new = _is_from_trigger(row)
+        ended_as = "" if is_new else await self._inherit_keys(command, name, row, fields)
         request = d.SubmitRequest(
             process=row.process,
             environment=row.environment,
@@ -247,12 +265,12 @@ class DeadLetterActions:
                 "(version)"
             )
         command.environment, command.process = deployment.environment, version.process
-        command.version, command.priority = version.id, original["priority"]
-        command.origin, command.concurrency_key = original["origin"], original["concurrency_key"]
-        command.track.update(original["track"])
-        command.came_at_ms = LONG_AGO_MS if original.get("assume") else 0
+        command.version = version.id
+        if is_new:
+            command.priority = version.priority
+            await self._evaluate_keys(command, content)
         stood_at, failed_at = decode_origin(row.step)
-        begins_at = str(fields.get("from") or stood_at)
+        begins_at = str(fields.get("from") or (BEGINNING if is_new else stood_at))
         if not begins_at:
             raise InvalidInput(
                 f"the step at which the document of dead letter {name} stopped is unknown: "
@@ -267,22 +285,21 @@ class DeadLetterActions:
             error_code=row.error_code,
             may_repeat=bool(fields.get("repeat")),
             # An operator who names a step is assumed to have checked what ran before it.
-            ended_as="" if fields.get("from") else original["state"],
+            ended_as="" if fields.get("from") else ended_as,
         )
-        await self._validate_start(command, beginning)
+        await self._evaluate(command, w.EvaluateDoor(beginning=beginning))
 
-    async def _validate_start(self, command: c.SubmitExecution, beginning: w.Beginning) -> None:
-        """Have a worker validate the starting step. The node never loads process definitions."""
-        evaluation = w.EvaluateDoor(
-            version=command.version,
-            process=command.process,
-            environment=command.environment,
-            beginning=beginning,
-        )
+    async def _evaluate(
+        self, command: c.SubmitExecution, evaluation: w.EvaluateDoor
+    ) -> w.WorkerReply:
+        """Ask a worker about the command's version. The node never loads process definitions."""
+        evaluation.version, evaluation.process = command.version, command.process
+        evaluation.environment = command.environment
         reply = await self._ask_worker(w.WorkerRequest(door=evaluation))
         if reply.code:
             kind: type[MoleculeError] = _ERRORS_BY_CODE.get(reply.code, Unavailable)
             raise kind(reply.message)
+        return reply
 
     def _ref(self, name: str, row: DeadLetterRow) -> c.LetterRef:
         state = self._state()
@@ -298,6 +315,23 @@ class DeadLetterActions:
 
 
 _ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
+
+
+def _is_from_trigger(row: DeadLetterRow) -> bool:
+    return row.error_code == _BAD_RECORD_CODE and row.step == _TRIGGER_STEP
+
+
+def _as_trigger_input(name: str, row: DeadLetterRow, content: bytes) -> bytes:
+    """Return a line of a watched file as the trigger would have submitted it."""
+    documents = payload.decode_documents(content) if content else ()
+    facts = documents[0].properties.get(TRIGGER_PROPERTY, {}) if documents else {}
+    if "line" not in facts:
+        raise WrongState(
+            f"dead letter {name} never reached a process, so it cannot be redriven "
+            f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
+            "the file or message again, then discard the dead letter"
+        )
+    return payload.encode_documents([replace(documents[0], properties={TRIGGER_PROPERTY: facts})])
 
 
 def _digest(content: bytes, fields: RedriveArguments) -> str:

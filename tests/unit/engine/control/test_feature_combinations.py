@@ -57,3 +57,16 @@ def test_the_copies_from_two_calls_of_a_process_have_their_own_effect_keys():
     called = {"sub": "[{id: r, type: return, copy: true}]"}
     for _, execution in runs(f"[{calls}, {tell('tell')}]", 1, called=called, points=15):
         assert len(set(execution.target.keys())) == 4
+
+
+def test_a_retried_list_is_not_sent_without_its_first_document():
+    body = (
+        "[{id: count, type: variable.set, set: {seen: ($variables.seen ?? 0) + 1}, when: n = 1}, "
+        "{id: bad, type: raise, code: BAD, when: n = 1 and $variables.seen = 2}, "
+        "{id: all, type: combine}, {id: write, type: target.put}, "
+        "{id: late, type: raise, code: BAD, when: $variables.seen = 1}]"
+    )
+    steps = f"[{{id: t, type: try, each: true, retries: 2, body: {body}, {CATCH}}}]"
+    for values, execution in runs(steps, 1, 2, points=10):
+        assert len(set(execution.target.received)) == 1
+        assert values == [[{"n": 1}, {"n": 2}]]

@@ -281,3 +281,27 @@ async def test_settled_dead_letters_alone_make_a_purge_due(gateway: GatewayFixtu
     )
     with pytest.raises(NotFound):
         await gateway.read("deadletter", letter)
+
+
+async def test_a_corrected_line_of_a_watched_file_starts_its_process(node: OneNode) -> None:
+    await node.deploy("files", keyed=True, has_trigger=True, trigger_on=True)
+    gateway, state = GatewayFixture(node), node.state
+    names = {"environment": ENVIRONMENT, "process": "files"}
+    owner = {"epoch": state.epoch, "node": "n1", "incarnation": state.nodes["n1"].incarnation}
+    await node.commit_command(assign_trigger=c.AssignTrigger(**names, **owner))
+    token = state.triggers[ENVIRONMENT, "files"].token
+    group = c.RecordGroup(**names, group="test/files/a", trigger_token=token, rejected=2)
+    for properties in ({"trigger": {"file": "a.csv", "line": 3}}, {}):
+        document = Document(DocumentId("1"), b"7", properties=properties)
+        content = c.Payload(inline=payload.encode_documents([document]))
+        group.bad_records.add(step="trigger", error_code="bad_record", payload=content)
+    await node.commit_command(record_group=group)
+    line, whole_file = (f"{state.index}.{number}" for number in range(2))
+    with pytest.raises(WrongState, match="never reached a process"):
+        await gateway.act("redrive", whole_file, document={"n": 7})
+    with pytest.raises(WrongState, match="with the corrected record"):
+        await gateway.act("redrive", line)
+    node.replies = [w.WorkerReply(stamps=[w.DoorStamp(concurrency_key=KEY)]), w.WorkerReply()]
+    shown = await gateway.act("redrive", line, document={"n": 7})
+    assert shown["edited_documents"][0]["value"] == {"n": 7}
+    assert (await gateway.read("execution", shown["redriven_as"]))["concurrency_key"] == KEY

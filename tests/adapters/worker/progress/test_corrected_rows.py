@@ -1,0 +1,54 @@
+"""A bad line is set aside alone, and its redrive continues where the list ended."""
+
+from dataclasses import replace
+
+import pytest
+
+from molecule.config import Limits
+from molecule.engine.control.start_at_step import RedriveRequest, check_redrive
+from molecule.model.encoding import payload
+from molecule.model.errors import Conflict
+from tests.fakes import records
+from tests.fakes.batched_execution import BatchedExecution
+from tests.fakes.executions import a_process, documents
+from tests.fakes.load_history import LoadHistory
+
+CSV = "row,amount\na,1\nb\nc,2\nd,3,extra\ne,4\n"
+SPLIT = "{id: rows, type: split, format: csv, on_error: dead_letter}"
+TOTAL = "{id: sum, type: running_total, of: amount, into: total}"
+
+
+@pytest.mark.parametrize("batch_rows", [1, 1000])
+async def test_redrives_continue_the_running_total(batch_rows):
+    history, steps = LoadHistory(), f"steps: [{SPLIT}, {TOTAL}]"
+    first = history.load(steps, {}, CSV, limits=Limits(batch_rows=batch_rows))
+    outcome = await first.outcome()
+    assert [row["total"] for row in outcome.values] == ["1", "3", "7"]
+    short, long = (letter for letter, *_ in outcome.dead_letters)
+    assert (short.value, long.value) == ("b", "d,3,extra")
+
+    async def redriven_total(letter):
+        load = history.load(steps, {}, retry_of=first)
+        load.begins_at = first.node.dead_letters[0].stood_at
+        load.input = payload.encode_documents([replace(letter, value={"amount": "10"})])
+        return (await load.outcome()).values[0]["total"]
+
+    assert [await redriven_total(one) for one in (long, short, long)] == ["17", "27", "17"]
+
+
+@pytest.mark.parametrize("batch_rows", [1, 1000])
+def test_a_bad_line_is_traced_by_its_key_and_balances(batch_rows):
+    steps = f"options: {{track: {{row: row}}}}\nsteps: [{SPLIT}, {{id: put, type: target.put}}]"
+    inputs = documents(CSV, "row,amount\nf,1\n")
+    run = BatchedExecution(a_process(steps), inputs, batch_rows=batch_rows)
+    run.run()
+    assert records.outcomes("abcd", run) == ["delivered", "rejected"] * 2
+    totals = records.totals(run)
+    assert (totals["delivered"], totals["rejected"], totals.get("unexplained")) == (4, 2, None)
+
+
+def test_a_line_of_a_watched_file_is_not_taken_for_the_whole_file():
+    request = RedriveRequest("", "", "trigger", "data", "bad_record", may_repeat=False)
+    check_redrive(a_process("steps: [{id: send, type: target.tell}]").definition, request)
+    with pytest.raises(Conflict, match="for its whole list: sum"):
+        check_redrive(a_process(f"steps: [{TOTAL}]").definition, request)
