@@ -22,7 +22,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StaleToken, StepError
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations
-from molecule.triggers.watch.folder_scanner import FileVersion
 from molecule.triggers.watch.object_folder import ObjectFolder
 from tests.components.builders import REGISTRY, Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
@@ -89,6 +88,18 @@ async def test_a_later_object_of_the_same_name_is_not_deleted(client: ObjectClie
     reply = await performed(client, DELETE, found)
     assert reply.values == ({"deleted": False},)
     assert reply.detail == "late/UA1.json: not deleted, stamp differs"
+
+
+async def test_an_object_that_is_replaced_after_the_check_is_not_deleted(client, server) -> None:
+    class Overtaken(Fence):
+        def __call__(self) -> None:
+            server.bucket().put("late/UA1.json", b"newer")
+
+    await performed(client, PUT % "", ROW)
+    (found,) = (await performed(client, LIST % "", {"path": "late"})).values
+    reply = await performed(client, DELETE, found, fence=Overtaken())
+    assert reply.values == ({"deleted": False},)
+    assert await content(server, "late/UA1.json") == b"newer"
 
 
 async def test_another_object_is_replaced_skipped_or_an_error(
@@ -328,14 +339,14 @@ async def test_an_object_that_is_replaced_while_it_is_moved_is_not_lost(
     client: ObjectClient, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await server.bucket().put_async("flights-1.csv", b"a\nx\n")
-    looked, later = ObjectFolder.stat, [b"a\ny\n"]
+    delete, later = client.delete_version, [b"a\ny\n"]
 
-    async def look(self: ObjectFolder, name: str) -> FileVersion | None:
-        if later and name == "flights-1.csv" and "done/flights-1.csv" in names(server):
-            await server.bucket().put_async(name, later.pop())  # between the copy and the deletion
-        return await looked(self, name)
+    async def replace_and_delete(name: str, version: Any) -> bool:
+        if later:
+            await server.bucket().put_async(name, later.pop())
+        return await delete(name, version)
 
-    monkeypatch.setattr(ObjectFolder, "stat", look)
+    monkeypatch.setattr(client, "delete_version", replace_and_delete)
     cluster = Cluster(finished=True)
     await live(client, cluster)
     assert later == []

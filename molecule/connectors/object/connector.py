@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -17,7 +18,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import SIZE_LIMIT_FIELDS, FileInfo
-from molecule.connectors.object.errors import as_step_error
+from molecule.connectors.object.errors import as_step_error, is_unsupported_request
 from molecule.connectors.object.providers import Access, Address, create_store
 from molecule.connectors.support import proxies, tls
 from molecule.connectors.support.target_errors import missing_library, no_answer, not_open
@@ -123,6 +124,7 @@ class ObjectClient:
         self._credential = credential
         self._slots = asyncio.Semaphore(settings.integer("pool"))
         self._store: ObjectStore | None = None
+        self._create_store: Callable[..., ObjectStore] | None = None
 
     async def open(self) -> None:
         """Create the client without sending any request."""
@@ -131,8 +133,11 @@ class ObjectClient:
         )
         ca = await asyncio.to_thread(self._read_ca)
         proxy = proxies.url_with_login(self._settings, self._credential)
+        self._create_store = partial(
+            create_store, self.address, self._access, secret, ca, proxy=proxy
+        )
         try:
-            self._store = create_store(self.address, self._access, secret, ca, proxy=proxy)
+            self._store = self._create_store()
         except ImportError:
             raise missing_library("object", "obstore") from None
 
@@ -144,7 +149,7 @@ class ObjectClient:
 
     async def close(self) -> None:
         """Release the client, which closes its connections."""
-        self._store = None
+        self._store = self._create_store = None
 
     async def test(self) -> str:
         """Check access by listing the first page of objects under the prefix."""
@@ -181,6 +186,38 @@ class ObjectClient:
                 raise
             raise step_error from None
 
+    async def delete_version(
+        self, name: str, version: "ObjectInfo", before_send: Callable[[], None] = lambda: None
+    ) -> bool:
+        """Delete an object; return False if the store reports that it has been replaced."""
+        from obstore.exceptions import BaseError, PreconditionError
+
+        if self._create_store and (headers := self._condition(version)):
+            # The library has no conditional delete, but a client can add a header to its requests.
+            conditional = await asyncio.to_thread(self._create_store, headers=headers)
+            before_send()
+            try:
+                await conditional.delete_async(name)
+            except PreconditionError:
+                return False
+            except FileNotFoundError:
+                return True
+            except BaseError as error:
+                if not is_unsupported_request(error):
+                    raise
+            else:
+                return True
+        before_send()
+        await self.store.delete_async(name)
+        return True
+
+    def _condition(self, version: "ObjectInfo") -> dict[str, str]:
+        if self.address.kind == "gs":
+            return {"x-goog-if-generation-match": version.generation} if version.generation else {}
+        # An Azure account key must sign the header, which the library does not do.
+        is_signed = self.address.kind == "az" and self._credential_reference
+        return {"If-Match": f'"{version.tag}"'} if version.tag and not is_signed else {}
+
     @property
     def store(self) -> "ObjectStore":
         """The underlying `obstore` client. Raises `StepError` if the connection is not open."""
@@ -195,6 +232,7 @@ class ObjectInfo(FileInfo):
 
     tag: str = ""
     """The object's ETag, which is usually the same for equal content."""
+    generation: str = ""
 
     @property
     def stamp(self) -> str:
@@ -210,7 +248,9 @@ def to_object_info(meta: "ObjectMeta") -> ObjectInfo:
     seconds = int(meta["last_modified"].timestamp())
     name = meta["path"].rpartition("/")[2]
     tag = (meta["e_tag"] or "").strip('"')
-    return ObjectInfo(name, meta["size"], seconds * _NS_PER_S, tag=tag)
+    return ObjectInfo(
+        name, meta["size"], seconds * _NS_PER_S, tag=tag, generation=meta.get("version") or ""
+    )
 
 
 def objects_in_folder(folder: str, listed: Iterable["ObjectMeta"]) -> list[ObjectInfo]:

@@ -39,13 +39,18 @@ from molecule.connectors.object.connector import ObjectClient, stat_object
     ),
 )
 class ObjectDelete(BaseDelete):
-    """Deletes an object. It checks the stamp first, as `obstore` has no conditional delete."""
+    """Deletes an object. With a stamp, the deletion is conditional if the store allows it."""
 
     async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
         """Delete the object and report whether there was one to delete."""
         name, stamp = request.body["path"], request.body["stamp"]
         async with client.slot_for_call(name, call) as state:
-            reply = deletion_reply(name, await stat_object(client.store, name), stamp)
+            version = await stat_object(client.store, name)
+            reply = deletion_reply(name, version, stamp)
+            if stamp and version and reply.values[0]["deleted"]:
+                if await client.delete_version(name, version, state.before_send):
+                    return reply
+                return Reply(({"deleted": False},), f"{name}: not deleted, stamp differs")
             state.before_send()
             if reply.values[0]["deleted"]:
                 await client.store.delete_async(name)

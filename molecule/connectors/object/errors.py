@@ -27,6 +27,7 @@ _REQUEST_TIMEOUT: Final = 408
 _S3_TIMEOUT_CODE: Final = "RequestTimeout"
 """The S3 error code for a request timeout, which S3 sends with status 400."""
 _NOT_ATTEMPTED: Final = frozenset({501, 505})
+_UNSUPPORTED: Final = frozenset({400, 403, 501})
 _MESSAGE_LENGTH_MAX: Final = 200
 _WRONG_REGION: Final = re.compile(
     "redirect without LOCATION"
@@ -67,6 +68,12 @@ def as_step_error(error: Exception, name: str, *, sent: bool) -> StepError | Non
         return refused(message, "wrong_region")
     status = _STATUS.search(text)
     return _status_error(int(status[1]), text, name) if status else _network_error(text, name)
+
+
+def is_unsupported_request(error: Exception) -> bool:
+    """Return whether a store may have refused a request because of an unknown header."""
+    status = _STATUS.search(str(error))
+    return status is not None and int(status[1]) in _UNSUPPORTED
 
 
 def _status_error(status: int, text: str, name: str) -> StepError:

@@ -97,6 +97,7 @@ def create_store(
     ca: bytes | None,
     *,
     proxy: str | None = None,
+    headers: dict[str, str] | None = None,
 ) -> "ObjectStore":
     """Create the client of a store.
 
@@ -109,6 +110,8 @@ def create_store(
         "connect_timeout": f"{_CONNECT_TIMEOUT_S}s",
         "timeout": _NO_TIMEOUT,
     }
+    if headers:
+        client["default_headers"] = headers
     if ca is not None:
         client["root_certificate"] = ca
     is_local = proxies.is_loopback(urlsplit(access.server or "").hostname or "")

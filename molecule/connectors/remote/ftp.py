@@ -9,7 +9,7 @@ import datetime as dt
 import errno
 import re
 import ssl
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from aioftp import Client
 
 _CHUNK_BYTES: Final = 256 * 1024
+_REASON_WAIT_S: Final = 2
 _PORT_MAX: Final = 65_535
 _PORT: Final = 21
 _TIME_FORMAT: Final = "%Y%m%d%H%M%S"
@@ -263,10 +264,12 @@ class _FtpSession:
         with _translate_errors():
             await self._client.command(f"RNFR {path}", "350")
             before_send()
-            code, _ = await self._client.command(
+            code, reason = await self._client.command(
                 f"RNTO {to}", ("2xx", "5xx") if replaces else "2xx"
             )
             if not code.matches("2xx"):
+                if code in _NO_SPACE_CODES or await self.stat(to) is None:
+                    raise _response_error(code, reason)
                 await self._client.command(f"DELE {to}", "2xx")
                 await self._client.command(f"RNFR {path}", "350")
                 await self._client.command(f"RNTO {to}", "2xx")
@@ -303,7 +306,14 @@ class _FtpSession:
                 await writer.start_tls(
                     _ResumingContext.resuming(control_tls), server_hostname=self._host
                 )
-            yield reader, writer
+            try:
+                yield reader, writer
+            except ConnectionError:
+                # A server that refuses a transfer midway gives its reason in a response.
+                with suppress(OSError):
+                    async with asyncio.timeout(_REASON_WAIT_S):
+                        await self._client.command(None, ("2xx", "42x"))
+                raise
         finally:
             writer.close()
         await self._client.command(None, "2xx")
@@ -398,16 +408,19 @@ def _translate_errors(*, missing: bool = False) -> Iterator[None]:
     try:
         yield
     except aioftp.StatusCodeError as error:
-        code = str(error.received_codes[-1])
-        message = lenient_utf8.escape_invalid_bytes(
-            f"the server responded with {code}{' '.join(error.info)}"
-        )
-        if code in _NO_SPACE_CODES:
-            raise OSError(errno.ENOSPC, message) from None
-        if code == "421":
-            raise ConnectionResetError(errno.ECONNRESET, message) from None
-        if missing and code == "550":
-            raise FileNotFoundError(errno.ENOENT, message) from None
-        if code.startswith("5"):
-            raise PermissionError(errno.EACCES, message) from None
-        raise OSError(errno.EIO, message) from None
+        raise _response_error(str(error.received_codes[-1]), error.info, missing=missing) from None
+
+
+def _response_error(code: str, lines: Iterable[str], *, missing: bool = False) -> OSError:
+    message = lenient_utf8.escape_invalid_bytes(
+        f"the server responded with {code}{' '.join(lines)}"
+    )
+    if code in _NO_SPACE_CODES:
+        return OSError(errno.ENOSPC, message)
+    if code == "421":
+        return ConnectionResetError(errno.ECONNRESET, message)
+    if missing and code == "550":
+        return FileNotFoundError(errno.ENOENT, message)
+    if code.startswith("5"):
+        return PermissionError(errno.EACCES, message)
+    return OSError(errno.EIO, message)

@@ -9,7 +9,7 @@ from typing import Final
 
 from molecule import sdk
 from molecule.extensions.singer import catalog, settings
-from molecule.extensions.singer.output import Output
+from molecule.extensions.singer.output import REJECTED_LOGIN, Output
 from molecule.sdk import programs
 
 _CALLS_MAX: Final = 4
@@ -19,7 +19,7 @@ _CAUSES: Final = {
     "unknown_host": r"name or service not known|could not translate host|name resolution",
     "refused": r"connection refused",
     "certificate": r"certificate.verify.failed",
-    "credential": r"authentication failed|unauthorized|access denied for|invalid_(client|grant)",
+    "credential": REJECTED_LOGIN,
 }
 """Phrases in a log that show at which stage a connection test failed."""
 

@@ -1,6 +1,7 @@
 """Read the output of a tap or target, and explain why a run failed."""
 
 import asyncio
+import re
 import signal
 from collections.abc import AsyncIterator, Sequence
 from fnmatch import fnmatch
@@ -14,6 +15,10 @@ _BYTES_MAX: Final = 32 * 1024 * 1024
 _LOG_LINES: Final = 10
 _LOG_LINE_LENGTH_MAX: Final = 300
 _EXCERPT_LENGTH_MAX: Final = 60
+REJECTED_LOGIN: Final = (
+    r"authentication failed|unauthorized|access denied for|invalid_(client|grant)"
+)
+"""Phrases with which programs log that their credential was rejected."""
 _POLL_S: Final = 1.0
 _KILLED: Final = 128 + signal.SIGKILL
 _REQUIRED: Final[dict[str, tuple[tuple[str, type], ...]]] = {
@@ -120,7 +125,11 @@ class Output:
         lines = [line[:_LOG_LINE_LENGTH_MAX] for line in self._run.log_lines()[-_LOG_LINES:]]
         log = f"its log, newest first: {' | '.join(lines[::-1])}" if lines else "it logged nothing"
         return sdk.StepError(
-            f"{self._name} {problem}; {log}", error_class=self._error_class, error_code=code
+            f"{self._name} {problem}; {log}",
+            error_class=self._error_class,
+            error_code=code,
+            login_rejected=code == "singer_failed"
+            and bool(re.search(REJECTED_LOGIN, log, re.IGNORECASE)),
         )
 
     def _unexpected(self, expected: str, content: bytes) -> sdk.StepError:

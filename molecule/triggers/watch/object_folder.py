@@ -77,9 +77,12 @@ class ObjectFolder:
                 await self._client.store.copy_async(name, to)
             except FileNotFoundError:
                 raise FileChanged from None
-        if await self.stat(name) != current:
-            raise FileChanged
-        await self.delete(name)
+        async with _store_request(name):
+            original = await stat_object(self._client.store, name)
+            if original is None or _to_version(original) != current:
+                raise FileChanged
+            if not await self._client.delete_version(name, original):
+                raise FileChanged
 
     async def delete(self, name: str) -> None:
         """Delete an object if it exists."""

@@ -127,3 +127,17 @@ async def test_fields_are_selected_and_left_out_even_if_the_tap_ignores_that(scr
     assert context.cluster.values() == [{"seen": entry}]
     with pytest.raises(sdk.StepError, match="orders has no field salary"):
         await sync(client, fields={"orders": {"salary": False}})
+
+
+async def test_batches_have_the_types_of_the_schema_and_say_if_they_continue_a_sync(scripted):
+    client = await scripted("""
+        fields = {"n": {"type": ["integer", "null"]}, "day": {"type": "string", "format": "date"}}
+        emit("SCHEMA", stream="orders", schema={"properties": fields})
+        record(n=1, day="2026-04-01")
+        record(n=1.5)
+    """)
+    executions = (await sync(client, batch=1)).cluster.executions.values()
+    first, second = (execution.documents[0] for execution in executions)
+    assert (first.types, second.types) == ({"n": "bigint", "day": "date"}, {"day": "date"})
+    assert "continues_sync" not in first.properties["trigger"]
+    assert second.properties["trigger"]["continues_sync"]

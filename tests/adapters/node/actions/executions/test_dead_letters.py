@@ -284,9 +284,12 @@ async def test_settled_dead_letters_alone_make_a_purge_due(gateway: GatewayFixtu
 
 
 async def test_a_corrected_line_of_a_watched_file_starts_its_process(node: OneNode) -> None:
-    await node.deploy("files", keyed=True, has_trigger=True, trigger_on=True)
+    await node.deploy("files", keyed=True, has_trigger=True)
     gateway, state = GatewayFixture(node), node.state
     names = {"environment": ENVIRONMENT, "process": "files"}
+    await node.commit_command(
+        activate_version=c.ActivateVersion(**names, version="v1", trigger_on=True)
+    )
     owner = {"epoch": state.epoch, "node": "n1", "incarnation": state.nodes["n1"].incarnation}
     await node.commit_command(assign_trigger=c.AssignTrigger(**names, **owner))
     token = state.triggers[ENVIRONMENT, "files"].token
