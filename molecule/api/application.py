@@ -73,6 +73,7 @@ from molecule.api.middleware.site_header import SiteHeaderMiddleware
 from molecule.api.routes import (
     alerts,
     approvals,
+    balances,
     bulk_changes_maintenance,
     connections,
     credentials,
@@ -162,6 +163,7 @@ def build(
         monitoring,
         loads,
         records,
+        balances,
         events,
         signals,
         in_doubt_requests,

@@ -169,6 +169,12 @@ _COMMANDS: Final = (
         _CLUSTER,
     ),
     (
+        "balance",
+        "molecule.cli.diagnostics.balance:balance",
+        "Account for the records of an execution, or of each day.",
+        _CLUSTER,
+    ),
+    (
         "why",
         "molecule.cli.diagnostics.why:why",
         (

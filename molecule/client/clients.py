@@ -12,6 +12,7 @@ from molecule.client.context_file import Context
 from molecule.client.errors import ClientError, ContextError
 from molecule.client.failover import ApiRequest, ApiResponse
 from molecule.client.operations import (
+    BalanceFilters,
     Call,
     FileFormat,
     SearchFilters,
@@ -23,6 +24,7 @@ from molecule.client.operations import (
 from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
 
 if TYPE_CHECKING:
+    from molecule.model.responses.balances import DayBalance, ExecutionBalance
     from molecule.model.responses.records import RecordTrace
 
 
@@ -117,6 +119,14 @@ class Client:
     def progress(self, execution: str) -> Progress | None:
         """Return the row counts of an execution, or None if it has had no long list."""
         return self._run(operations.progress(execution))
+
+    def balance(self, execution: str) -> "ExecutionBalance":
+        """Return the records that an execution has read, delivered, filtered and rejected."""
+        return self._run(operations.balance(execution))
+
+    def balances(self, **filters: Unpack[BalanceFilters]) -> "list[DayBalance]":
+        """Return the balance of each day and process, newest first. The default is one week."""
+        return self._run(operations.balances(filters))
 
     def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
         """Return all dead letters of an execution as one CSV or JSON Lines file."""
@@ -240,6 +250,14 @@ class AsyncClient:
     async def progress(self, execution: str) -> Progress | None:
         """Return the row counts of an execution, or None if it has had no long list."""
         return await self._run(operations.progress(execution))
+
+    async def balance(self, execution: str) -> "ExecutionBalance":
+        """Return the records that an execution has read, delivered, filtered and rejected."""
+        return await self._run(operations.balance(execution))
+
+    async def balances(self, **filters: Unpack[BalanceFilters]) -> "list[DayBalance]":
+        """Return the balance of each day and process, newest first. The default is one week."""
+        return await self._run(operations.balances(filters))
 
     async def rejected_rows(self, execution: str, *, file_format: FileFormat = "csv") -> bytes:
         """Return all dead letters of an execution as one CSV or JSON Lines file."""

@@ -7,7 +7,7 @@ in. The generator of an iterating call also yields the items for the caller.
 import math
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
-from datetime import datetime
+from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict, TypeVar
 
 from molecule.client import routes
@@ -18,6 +18,7 @@ from molecule.client.results import BatchResult, Execution, Progress, Result, Ti
 from molecule.client.values import to_document
 
 if TYPE_CHECKING:
+    from molecule.model.responses.balances import DayBalance, ExecutionBalance
     from molecule.model.responses.records import RecordTrace
 
 T = TypeVar("T")
@@ -51,6 +52,15 @@ class TraceOptions(TypedDict, total=False):
     limit: int
     sites: bool
     """Whether a hub also searches its sites, which it does by default."""
+
+
+class BalanceFilters(TypedDict, total=False):
+    """The selection of daily balances. Days are in UTC, and both ends are included."""
+
+    since: date | str
+    until: date | str
+    environment: str
+    process: str
 
 
 class SearchFilters(TypedDict, total=False):
@@ -138,6 +148,26 @@ def progress(execution: str) -> Call[Progress | None]:
     response = yield routes.GET_PROGRESS.request(f"show {execution}", _checked(execution))
     counts = response.value["progress"]
     return Progress.from_json(counts) if counts else None
+
+
+def balance(execution: str) -> "Call[ExecutionBalance]":
+    """Read the balance of an execution."""
+    action = f"read the balance of {execution}"
+    response = yield routes.GET_BALANCE.request(action, _checked(execution))
+    result: ExecutionBalance = response.value
+    return result
+
+
+def balances(filters: BalanceFilters) -> "Call[list[DayBalance]]":
+    """Read all pages of the daily balances."""
+    query = {name: str(value) for name, value in filters.items() if value}
+    days: list[DayBalance] = []
+    while True:
+        page = (yield routes.LIST_BALANCES.request("read the balances", query=query)).value
+        days += page["items"]
+        if not page["next"]:
+            return days
+        query = {**query, "cursor": page["next"]}
 
 
 def rejected_rows(execution: str, file_format: FileFormat) -> Call[bytes]:

@@ -19,6 +19,7 @@ from molecule.client.failover import ApiRequest, Model_co
 if TYPE_CHECKING:
     from molecule.model.responses.alerts import AlertPage, AlertShape, TakenShape
     from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
+    from molecule.model.responses.balances import BalancePage, ExecutionBalance
     from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape, ChangePage
     from molecule.model.responses.cluster import (
         ClusterShape,
@@ -124,6 +125,10 @@ GET_EXECUTION: Route[Execution] = Route("GET", "executions/{execution}")
 GET_RESULT = Route("GET", "executions/{execution}/result")
 GET_TIMELINE: Route[TimelinePage] = Route("GET", "executions/{execution}/timeline")
 GET_PROGRESS: Route[ExecutionProgress] = Route("GET", "executions/{execution}/progress")
+GET_BALANCE: Route[ExecutionBalance] = Route("GET", "executions/{execution}/balance")
+EXPORT_BALANCE = Route("GET", "executions/{execution}/balance/export", is_download=True)
+LIST_BALANCES: Route[BalancePage] = Route("GET", "balances")
+EXPORT_BALANCES = Route("GET", "balances/export", wait_s=_SLOW_S, is_download=True)
 EXPORT_REJECTED_ROWS = Route(
     "GET", "executions/{execution}/rejected-rows", wait_s=_EXPORT_S, is_download=True
 )

@@ -11,7 +11,7 @@ from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.storage import audit_sql, timeline_packs
+from molecule.storage import audit_sql, daily_balances, timeline_packs
 from molecule.storage.records import tables as record_tables
 from molecule.storage.row_checksums import (
     body_checksum,
@@ -67,7 +67,7 @@ _GROUP_SIZES: Final = (64, 8, 1)
 
 
 def merge_batches(
-    batches: Sequence[Batch], mark: Mark, cipher: StorageCipher = PLAINTEXT
+    batches: Sequence[Batch], mark: Mark, cipher: StorageCipher = PLAINTEXT, stored_index: int = 0
 ) -> list[Statement]:
     """Return the SQL statements that write each row's latest value and then the log position."""
     rows = {row[:2]: row[2] for batch in batches for row in batch.rows}
@@ -110,6 +110,7 @@ def merge_batches(
         ),
         Statement(_DROP_DEAD_LETTER, [key for batch in batches for key in batch.letters_gone]),
         *_journal_statements(batches),
+        *(Statement(*one) for one in daily_balances.statements(batches, stored_index)),
         *(Statement(sql, erased) for sql in DROP_EXECUTION.values()),
         Statement(
             _PUT_ROW,

@@ -25,6 +25,7 @@ _ENCRYPTED: Final = {
     "history": ("body", "sum"),
     "journal_parts": ("content", "sum"),
     "handovers": (),
+    "daily_balances": (),
     "history_track": ("value",),
     "payloads": ("slot", "inline", "sum"),
     "dead_letters": ("execution", "document", "step", "error", "inline", "sum"),

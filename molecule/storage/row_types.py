@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from molecule.model.records.balance_sheets import Posting
 from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 
 
@@ -127,6 +128,9 @@ class Batch:
     journal: Sequence[JournalRow] = ()
     journal_edits: Sequence[JournalEdit] = ()
     handovers: Sequence[HandoverRow] = ()
+    postings: Sequence[Posting] = ()
+    log_index: int = 0
+    """The entry that made the `postings`, so that a repeated flush does not add them twice."""
 
     @property
     def row_count(self) -> int:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
-from molecule.storage import row_checksums, search_index
+from molecule.storage import daily_balances, row_checksums, search_index
 from molecule.storage.records import key_index
 from molecule.storage.records import tables as record_tables
 
@@ -59,12 +59,18 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
         "sum",
     ),
     **record_tables.TABLES,
+    daily_balances.TABLE: daily_balances.COLUMNS,
 }
 """Every table that a snapshot contains, with its columns in the order that rows are written."""
 
-ADDED_TABLES: Final = frozenset(record_tables.TABLES)
+ADDED_TABLES: Final = frozenset({*record_tables.TABLES, daily_balances.TABLE})
 """The tables that release 0.4.0 lacks. A snapshot does not mention them while they are empty."""
-_ADDED_SCHEMA: Final = (*search_index.SCHEMA, *record_tables.SCHEMA, *key_index.SCHEMA)
+_ADDED_SCHEMA: Final = (
+    *search_index.SCHEMA,
+    *record_tables.SCHEMA,
+    *key_index.SCHEMA,
+    daily_balances.SCHEMA,
+)
 
 TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")
 """The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""

@@ -32,6 +32,7 @@ from molecule.storage import (
     timeline_packs,
     unused_space,
 )
+from molecule.storage.daily_balances import DailyBalances
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.erasure_queries import ErasureQueries
 from molecule.storage.history_reports import HistoryReports
@@ -102,6 +103,8 @@ class StateStore:
         self.erasure = ErasureQueries(pool.scan, cipher)
         self.records = RecordQueries(path, pool, self._buffer, cipher)
         self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
+        self.balances = DailyBalances(pool.lookup, self._buffer.batches)
+        self._is_mark_certain = True
         self._unsummarized_rows = 0
         self._unused_space = UnusedSpace(path)
         self._is_clearing = False
@@ -193,11 +196,13 @@ class StateStore:
             if not batches:
                 return self._mark
             mark = batches[-1].mark or self._mark
-            statements = await asyncio.to_thread(
-                flush_statements.merge_batches, batches, mark, self._cipher
-            )
             try:
                 with schema.storage_errors(self._path):
+                    stored = await self._stored_mark()
+                    statements = await asyncio.to_thread(
+                        flush_statements.merge_batches, batches, mark, self._cipher, stored.index
+                    )
+                    self._is_mark_certain = False
                     await self._write(statements)
                 self._unsummarized_rows += sum(len(batch.history) for batch in batches)
                 if self._unsummarized_rows >= search_index.BLOCK_ROWS:
@@ -215,8 +220,15 @@ class StateStore:
                 raise
             self.reports.observe_flush(row for batch in batches for row in batch.history)
             self._buffer.drop_flushed(batches)
-            self._mark = mark
+            self._mark, self._is_mark_certain = mark, True
             return mark
+
+    async def _stored_mark(self) -> Mark:
+        """Return the log position on disk, which an interrupted flush may have advanced."""
+        if self._is_mark_certain:
+            return self._mark
+        await self._writer.rollback()
+        return await read_mark(self._writer)
 
     async def _write(self, statements: Iterable[flush_statements.Statement]) -> None:
         # An earlier flush may have been cancelled midway. Its statements are ahead of these in the

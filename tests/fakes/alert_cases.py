@@ -82,6 +82,12 @@ CASES: Final = (
         quiet=(Line("conservation_gap", "0x99"),),
     ),
     Case(
+        "RecordsUnexplained",
+        fires=(Line("records_unexplained", "_x80 3x20", {"environment": "prod", **_ORDERS}),),
+        quiet=(Line("records_unexplained", "3x20 0x80", {"environment": "prod", **_ORDERS}),),
+        labels={"environment": "prod", **_ORDERS},
+    ),
+    Case(
         "DiskFull24h",
         fires=(Line("storage_free_bytes", "2000000-2000x199", {"path": "/data"}),),
         quiet=(Line("storage_free_bytes", "2000000-100x199", {"path": "/data"}),),

@@ -5,7 +5,7 @@ import { CALLER_KEY } from "./queries";
 /** Route prefixes by topic. A prefix that ends in `$` matches only that route. */
 const ROUTES: Record<string, string[]> = {
   cluster: ["/cluster", "/nodes", "/upgrade", "/triggers", "/executions"],
-  executions: ["/executions", "/activity", "/cluster$", "/nodes"],
+  executions: ["/executions", "/activity", "/balances", "/cluster$", "/nodes"],
   failures: ["/failures", "/deadletters"],
   approvals: ["/approvals"],
   bulk_actions: ["/bulk-actions", "/failures"],

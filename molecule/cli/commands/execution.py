@@ -264,11 +264,23 @@ def show(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> None:
         view = dict(cluster.request(call).value)
         if shared.output == "table" and (progress := load_progress.fetch(cluster, execution)):
             view |= _progress_fields(cluster, execution, progress)
+        if shared.output == "table":
+            view["balance"] = _describe_balance(cluster, execution)
     if shared.output == "table":
         view = {
             name: value for name, value in view.items() if output.format_value(name, value) != "-"
         }
     output.show(view, form=shared.output)
+
+
+def _describe_balance(cluster: ClusterClient, execution: str) -> str:
+    try:
+        response = cluster.request(routes.GET_BALANCE.request(f"show {execution}", execution))
+    except Failure:
+        return ""  # An older node lacks the route.
+    totals: Mapping[str, Any] = response.value.get("totals", {})
+    names = (name for name in totals if name not in ("executions", "uncounted"))
+    return ", ".join(f"{totals[name]:,} {name}" for name in names if totals[name])
 
 
 def _progress_fields(

@@ -116,6 +116,12 @@ def _stuck_executions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
         yield Finding(
             "fault", "executions", message, "run `molecule support bundle` and report this as a bug"
         )
+    for sample in snapshot.leader.metrics.all("records_unexplained") if snapshot.leader else ():
+        message = f"records unaccounted for since yesterday: {sample.value:,.0f}"
+        hint = "molecule balance --environment {environment} --process {process}"
+        yield Finding(
+            "fault", f"process {sample.labels['process']}", message, hint.format_map(sample.labels)
+        )
     oldest: Mapping[str, float] = {}
     if snapshot.leader is not None:
         samples = snapshot.leader.metrics.all("pending_oldest_seconds")

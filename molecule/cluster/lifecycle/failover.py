@@ -51,7 +51,7 @@ def fail_over(
     # After a `once` effect, a restart would repeat that effect and forget what is in doubt.
     if version.failover == "restart" and not progress.once_started:
         transitions.drop_checkpoint(state, execution, changes)
-        progress.caught_errors = 0
+        progress.caught_errors, progress.tally = 0, b""
         # The restart may read its rows in another order, and take them for their own duplicates.
         key_sets.release(state, execution.id, changes)
     if version.failover == "hold":

@@ -26,6 +26,7 @@ from molecule.cluster.rules.executions import (
     held_resources,
     straggler_key_locks,
 )
+from molecule.cluster.rules.reporting import balance_postings
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
@@ -336,6 +337,7 @@ def _record_end(
             execution.accepted_at_ms,
             state.time_ms,
             view,
+            balance_postings.post_end(state, execution, changes),
         )
     )
 

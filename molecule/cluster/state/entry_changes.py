@@ -16,6 +16,7 @@ from molecule.cluster.state.execution import NO_NODE, NO_TOKEN, EndedExecution, 
 from molecule.cluster.state.records import retention_policy
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import Digest, ExecutionId, NodeId, ProcessName, Token
+from molecule.model.records.balance_sheets import Posting
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 from molecule.model.runtime.retention_classes import RetentionClass
@@ -55,6 +56,7 @@ class HistoryRow(NamedTuple):
     accepted_at_ms: int
     ended_at_ms: int
     view: Mapping[str, Any]
+    tally: bytes = b""
 
 
 class PayloadRow(NamedTuple):
@@ -148,6 +150,7 @@ class Changes:
     dirty: DirtyMarks
     timeline: list[TimelineRow] = field(default_factory=list)
     history: list[HistoryRow] = field(default_factory=list)
+    postings: list[Posting] = field(default_factory=list)
     payloads: list[PayloadRow] = field(default_factory=list)
     dead_letters: list[DeadLetterRow] = field(default_factory=list)
     purged_dead_letters: list[tuple[int, int]] = field(default_factory=list)

@@ -191,6 +191,8 @@ class Progress:
     dead_letters: int = 0
     documents_failed: int = 0
     caught_errors: int = 0
+    tally: bytes = b""
+    """The packed record counts of the last checkpoint; see `model/records/tally.py`."""
     resumed_at: str = ""
     """The step at which this execution continues a failed one; empty if it does not."""
     crashes: int = 0

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.cluster.handlers.executions import volatile_execution_commands
+from molecule.model.records import tally
 
 _LENGTH: Final = 21
 
@@ -27,8 +28,9 @@ def not_recorded_message(name: str) -> str:
 
 
 def strip_timeline(view: dict[str, Any]) -> dict[str, Any]:
-    """Remove the embedded timeline from the view of a finished execution and return the view."""
+    """Remove the embedded timeline and tally from a finished execution's view, and return it."""
     view.pop("lines", None)
+    view.pop(tally.FIELD, None)
     return view
 
 

@@ -151,6 +151,7 @@ class Committer:
             consumed,
             undo,
             run.caught_errors,
+            tally=b"" if run.facts.part_of else run.ledger.tally(),
         )
 
     def _finish(self, run: Run) -> Finish:

@@ -121,6 +121,7 @@ class Checkpoint:
     compensation runs, and otherwise empty.
     """
     caught_errors: int = 0
+    tally: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)

@@ -96,6 +96,15 @@ _PAGES: Final = (
         "Change nothing. Preserve the logs and data directories, and report this as a bug.",
     ),
     Alert(
+        "RecordsUnexplained",
+        "page",
+        "processes",
+        0,
+        Threshold("molecule_records_unexplained", 0),
+        "Some records of {process} in {environment} were neither delivered, filtered nor rejected.",
+        "Run `molecule balance --environment {environment} --process {process}` to find the step.",
+    ),
+    Alert(
         "DiskFull24h",
         "page",
         "platform",

@@ -5,6 +5,7 @@ from typing import Any, NotRequired, TypedDict
 from molecule.model.operations.base import SUBMIT, ActionOperation, ReadOperation, ReasonArguments
 from molecule.model.operations.scopes import Scope
 from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
+from molecule.model.responses.balances import BalancePage, ExecutionBalance
 from molecule.model.responses.executions import (
     Execution,
     ExecutionPage,
@@ -89,6 +90,12 @@ GET_STEPS = ReadOperation(
 )
 GET_PROGRESS = ReadOperation(
     "progress", permission="execution.read", scope=Scope.EXECUTION, response=ExecutionProgress
+)
+GET_BALANCE = ReadOperation(
+    "balance", permission="execution.read", scope=Scope.EXECUTION, response=ExecutionBalance
+)
+LIST_BALANCES = ReadOperation(
+    "balances", permission="execution.list", scope=Scope.FILTERED, response=BalancePage
 )
 GET_DOCUMENTS = ReadOperation(
     "documents", permission="execution.read", scope=Scope.EXECUTION, response=DocumentSample

@@ -3,13 +3,25 @@
 An encoded tally is a JSON array of its `Start` and of each step's `StepFacts` and counts.
 """
 
+import zlib
 from enum import StrEnum
+from functools import lru_cache
 from typing import Final, NamedTuple
 
-import orjson
-
 FIELD: Final = "tally"
-"""The top-level field of a checkpoint that holds the tally."""
+"""The top-level field that holds the tally in a checkpoint and, packed, in a history row."""
+RULES: Final = 9
+"""The first rules version that stores tallies and daily balances."""
+
+_WINDOW_BITS: Final = -11
+_DICTIONARY: Final = (
+    b'"undo","pack","summary","varying","plain","block",{"removed":1,"added":1,"merged":1,'
+    b'"rejected":1,"refused":1,"skipped":1,"members":1,"bypassed":1,"produced":1,"source","'
+    b'[["schedule",1,"load",0],[["http.listen",1,"redrive",0],[["manual",1,"records",0],[["'
+    b'","target","","","",0],{"received":1,"done":1,"sent":1,"accepted":1}],[["'
+)
+"""Invariant: stored tallies need these exact bytes."""
+_UNPACKED_BYTES_MAX: Final = 16 << 20
 
 
 class Role(StrEnum):
@@ -50,7 +62,13 @@ class StepFacts(NamedTuple):
     is_handler: int
 
 
-def tally_in(position: bytes) -> bytes:
-    """Return the encoded tally of a checkpoint, or nothing if an earlier release wrote it."""
-    tally = orjson.loads(position).get(FIELD) if FIELD.encode() in position else None
-    return orjson.dumps(tally) if tally else b""
+@lru_cache(maxsize=256)
+def pack(tally: bytes) -> bytes:
+    """Compress an encoded tally for the log and the history. An empty one stays empty."""
+    packer = zlib.compressobj(wbits=_WINDOW_BITS, memLevel=3, zdict=_DICTIONARY)
+    return packer.compress(tally) + packer.flush() if tally else b""
+
+
+def unpack(packed: bytes) -> bytes:
+    """Return the encoded tally. Raises `zlib.error`."""
+    return zlib.decompressobj(_WINDOW_BITS, _DICTIONARY).decompress(packed, _UNPACKED_BYTES_MAX)

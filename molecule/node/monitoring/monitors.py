@@ -48,6 +48,7 @@ class Monitors:
         leader, agent, payloads, _ = parts
         clock, driver, store = voter
         agent.attach_clock(clock)
+        self._store, self._clock = store, clock
         self._node_metrics = NodeMetricsCollector(
             replica=replica,
             metrics=metrics,
@@ -98,7 +99,7 @@ class Monitors:
             group.create_task(self._health.run())
             group.create_task(self._gray_failure.run())
             group.create_task(self._loop_watchdog.run())
-            group.create_task(self._conservation.run())
+            group.create_task(self._conservation.run(self._store, self._clock.now_ms))
             group.create_task(self.alerts.run())
 
 

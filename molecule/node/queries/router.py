@@ -27,6 +27,7 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
+from molecule.node.queries.executions.balances import BalanceQueries
 from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries
 from molecule.node.queries.executions.load_progress import ProgressQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
@@ -130,6 +131,7 @@ class QueryRouter:
                 processes=deployments.processes,
                 page_size_max=page_size_max,
             ),
+            BalanceQueries(state=state, store=store, execution=self.executions.get, now_ms=wall_ms),
             AlertQueries(state),
             TopicQueries(),
             InDoubtRequestQueries(store=store, payloads=payloads, execution=self.executions.get),

@@ -1,11 +1,13 @@
 """Convert the changes made by a log entry into rows for the state store."""
 
+from base64 import b64encode
 from typing import Final
 
 import orjson
 
 from molecule.cluster.state import entry_changes as cluster
 from molecule.model.encoding import dead_letter_origin
+from molecule.model.records import balance_sheets, tally
 from molecule.storage import erasure_queries, timeline_packs
 from molecule.storage import row_types as storage
 from molecule.wire.v1 import commands_pb2 as c
@@ -21,6 +23,8 @@ def entry_batch(changes: cluster.Changes, *, rules_version: int) -> storage.Batc
         events=changes.timeline if is_packed else (),
         timeline=() if is_packed else tuple(map(timeline_packs.event_row, changes.timeline)),
         history=tuple(map(_history_row, changes.history)),
+        postings=changes.postings,
+        log_index=changes.index,
         payloads=tuple(map(_payload_row, changes.payloads)),
         dead_letters=tuple(map(_dead_letter_row, changes.dead_letters)),
         letters_gone=tuple(changes.purged_dead_letters),
@@ -45,6 +49,7 @@ def snapshot_batch(dirty: cluster.DirtyRows) -> storage.Batch:
 
 def _history_row(row: cluster.HistoryRow) -> storage.HistoryRow:
     track = row.view.get("track")
+    view = {**row.view, tally.FIELD: b64encode(row.tally).decode()} if row.tally else row.view
     return storage.HistoryRow(
         row.execution,
         row.process,
@@ -53,9 +58,17 @@ def _history_row(row: cluster.HistoryRow) -> storage.HistoryRow:
         row.accepted_at_ms,
         row.ended_at_ms,
         row.index,
-        (tuple(sorted(track.items())) if track else ()) + erasure_queries.links(row.view),
-        orjson.dumps(row.view),
+        (tuple(sorted(track.items())) if track else ())
+        + erasure_queries.links(row.view)
+        + _balance_key(row),
+        orjson.dumps(view),
     )
+
+
+def _balance_key(row: cluster.HistoryRow) -> tuple[tuple[str, str], ...]:
+    """Return the search key by which an operator finds an unexplained difference."""
+    lines = balance_sheets.lines_of(row.tally, row.state, is_repeat=False)
+    return (("balance", "unexplained"),) if lines[balance_sheets.TOTAL].get("unexplained") else ()
 
 
 def _payload_row(row: cluster.PayloadRow) -> storage.PayloadRow:

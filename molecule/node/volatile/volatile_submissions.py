@@ -428,6 +428,7 @@ def _history_record(
         input_size_bytes=len(order.input),
         steps=report.steps,
         sent_to=report.sent_to,
+        tally=report.tally,
         caught_errors=report.caught_errors,
         idempotency_key=pending.submission.idempotency_key,
         origin=order.origin,

@@ -131,6 +131,12 @@ class NodeMetrics:
             "Accepted executions that are unaccounted for in this node's replica of the state.",
             registry=registry,
         )
+        self.records_unexplained = SnapshotGauge(
+            "molecule_records_unexplained",
+            "Records that the balances of today and yesterday (UTC) cannot account for.",
+            ("environment", "process"),
+            registry=registry,
+        )
         self.audit_chain_breaks = Counter(
             "molecule_audit_chain_breaks",
             "Times that verification or expiry found an altered or missing audit record.",

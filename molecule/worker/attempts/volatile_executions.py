@@ -122,6 +122,7 @@ class _EmulatedNode:
             steps=self._steps[: self._limits.volatile_steps_recorded_max],
             sent_to=self._sent.take(),
             caught_errors=end.caught_errors,
+            tally=end.tally,
         )
         if state == ExecutionState.COMPLETED:
             outcome.error = ""

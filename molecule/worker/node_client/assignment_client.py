@@ -34,6 +34,7 @@ from molecule.model.encoding import dead_letter_batches, long_results, payload
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import SignalId
+from molecule.model.records import tally
 from molecule.model.records.journal import JournalPart
 from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState
@@ -397,6 +398,7 @@ class AssignmentClient:
         )
         body.position.CopyFrom(await self.to_payload(checkpoint.position, checkpoint.refers_to))
         body.undo, body.caught_errors = checkpoint.undo, checkpoint.caught_errors
+        body.tally = tally.pack(checkpoint.tally)
         if steps:
             body.steps.extend(step_records(await self._redactor.notes_async(steps), self._limits))
         if dead_letters:
@@ -554,9 +556,9 @@ def add_progress(
 ) -> None:
     """Add what every kind of run reports: its timeline, caught errors and HTTP response."""
     end.steps.extend(step_records(redacted_steps, limits))
-    end.caught_errors = item.caught_errors
     if item.journal:
         end.journal.extend(journal_encoding.inline(item.journal, limits))
+    end.caught_errors, end.tally = item.caught_errors, tally.pack(item.tally)
     if item.held is not None:
         end.held_back.steps.extend(item.held.reasons)
         end.held_back.effects.extend(map(bytes.fromhex, sorted(item.held.effects)))

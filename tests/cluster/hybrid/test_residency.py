@@ -113,7 +113,14 @@ def lab(sites) -> RelayedSite:
 
 async def read_everything(relayed: RelayedSite) -> None:
     get, executions = relayed.get, relayed.planted.executions
-    for path in ("cluster", "nodes/n1", "failures", "activity", "executions?sort=process&limit=2"):
+    for path in (
+        "cluster",
+        "nodes/n1",
+        "failures",
+        "activity",
+        "balances",
+        "executions?sort=process&limit=2",
+    ):
         await get(path)
     for path in ("executions", "nodes", "environments", "triggers", "connections", "processes"):
         assert (await get(path))["items"]
@@ -123,7 +130,7 @@ async def read_everything(relayed: RelayedSite) -> None:
     await get("processes/awaits")
     await get("network")
     for name, execution in executions.items():
-        for part in ("", "/timeline", "/steps", "/progress", "/why", "/result"):
+        for part in ("", "/timeline", "/steps", "/progress", "/balance", "/why", "/result"):
             await get(f"executions/{execution}{part}")
         await get(f"executions/{execution}/failed-step")
         await get(f"executions/{execution}/repeats")

@@ -17,6 +17,7 @@ from molecule.cluster.rules.executions import (
     record_journals,
     step_records,
 )
+from molecule.cluster.rules.reporting import balance_postings
 from molecule.cluster.rules.scheduling import placement, quotas, speculation
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -50,6 +51,7 @@ def submit_completed(
     data_loss_window.flag_unknown_age(state, execution, submission, changes)
     changes.add_event(state, execution, "accepted", {"actor": execution.actor, "hint": "valid"})
     transitions.start_without_slot(state, execution, node, changes)
+    balance_postings.record_tally(execution, end.tally)
     http_responses.store(state, execution, end, changes)
     step_records.record_steps(state, execution, end.steps, changes)
     step_records.record_caught_errors(execution, end.caught_errors)

@@ -33,7 +33,7 @@ from molecule.cluster.rules.executions import (
     step_records,
     straggler_key_locks,
 )
-from molecule.cluster.rules.reporting import notification_outbox
+from molecule.cluster.rules.reporting import balance_postings, notification_outbox
 from molecule.cluster.rules.scheduling import connection_gates, placement, quotas, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -140,6 +140,7 @@ def record_checkpoint(
     progress.sequence += 1
     step_records.record_sent(execution, command.sent_to)
     step_records.record_caught_errors(execution, command.caught_errors)
+    balance_postings.record_tally(execution, command.tally)
     compensation.record_status(state, execution, command.undo)
     if progress.intents:
         _drop_checkpointed_intents(state, execution, command, changes)
@@ -204,6 +205,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     changes.touch(execution)
     step_records.record_sent(execution, command.sent_to)
     step_records.record_caught_errors(execution, command.caught_errors)
+    balance_postings.record_tally(execution, command.tally)
     if is_terminal and child_executions.any_unfinished(execution):
         foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})

@@ -58,6 +58,7 @@ def record_volatile(state: ClusterState, command: wire.RecordVolatile, changes: 
                 accepted_at_ms=view["accepted_at_ms"],
                 ended_at_ms=view["ended_at_ms"],
                 view=view,
+                tally=record.tally,
             )
         )
     return Applied(written)

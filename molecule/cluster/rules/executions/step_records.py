@@ -11,7 +11,7 @@ from typing import Any
 
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import child_executions, dead_letter_resolution, event_reruns
-from molecule.cluster.rules.reporting import failover_tracking
+from molecule.cluster.rules.reporting import balance_postings, failover_tracking
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -154,6 +154,8 @@ def store_bad_records(
     state: ClusterState, group: Group, letters: Sequence[wire.DeadLetter], changes: Changes
 ) -> None:
     """Write dead letters for the records of a trigger event that could not become executions."""
+    count = sum(_batch_size(letter) or 1 for letter in letters)
+    balance_postings.post_set_aside(state, group, count, changes)
     for letter in letters:
         _store_dead_letter(
             state,

@@ -104,7 +104,8 @@ class ExecutionQueries:
         if ended is None or (search.only is not None and execution not in search.only):
             return []
         is_superseded = ended.state == "FAILED" and execution in search.retried
-        return [orjson.loads(ended.body)] if search.superseded in (None, is_superseded) else []
+        view = volatile_execution_views.strip_timeline(orjson.loads(ended.body))
+        return [view] if search.superseded in (None, is_superseded) else []
 
     @handles_read(GET_EXECUTION)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:

@@ -11,6 +11,7 @@ import { businessKeys, needs } from "../execution";
 import type { Execution } from "../execution";
 import { ExecutionState } from "../ExecutionState";
 import { processHref } from "../links";
+import { Balance } from "./Balance";
 import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
 import { Explanation } from "./Explanation";
@@ -77,6 +78,7 @@ function Details({ execution }: { execution: Execution }) {
         label: "Child executions",
         content: <Children execution={execution} />,
       },
+    { id: "balance", label: "Balance", content: <Balance execution={execution} /> },
   ].filter((each) => typeof each === "object" && each !== null);
   return (
     <>

@@ -1,0 +1,77 @@
+"""Serve the balance of records for one execution and by day, as JSON or CSV."""
+
+import asyncio
+from typing import Final
+
+import orjson
+from fastapi import APIRouter, Request
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import file_response_docs, response_docs
+from molecule.api.http.query_parameters import CURSOR, FRESH, Parameter, parameter_docs
+from molecule.api.routes.executions import ExecutionName
+from molecule.model.operations.executions import GET_BALANCE, LIST_BALANCES
+from molecule.model.records import balance_csv
+from molecule.model.responses.balances import BalancePage, ExecutionBalance
+
+_FILTERS: Final = (
+    Parameter(
+        "since",
+        "The first day in UTC, such as `2026-01-31`. Default: six days earlier than `until`.",
+    ),
+    Parameter("until", "The last day in UTC, which is included. Default: today."),
+    Parameter("environment", "Name of the environment."),
+    Parameter("process", "Name of the process."),
+)
+_PAGE: Final = (*_FILTERS, CURSOR, FRESH)
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for balances."""
+    routes = APIRouter(tags=["executions"])
+    file_docs = file_response_docs("One row for each line and total.", ("text/csv",))
+
+    @routes.get(
+        "/executions/{execution}/balance",
+        **response_docs(ExecutionBalance),
+        openapi_extra=parameter_docs((FRESH,)),
+    )
+    async def balance(request: Request, execution: ExecutionName) -> Response:
+        """Account for the records of an execution, by source and target."""
+        return await api.read(request, GET_BALANCE, name=execution, query=(FRESH,))
+
+    @routes.get("/executions/{execution}/balance/export", **file_docs)
+    async def export_balance(request: Request, execution: ExecutionName) -> Response:
+        """Download the balance of an execution as CSV."""
+        query = query_parameters.validate(request, (), limits=api.limits)
+        reply = await api.fetch(request, GET_BALANCE, name=execution, query=query, fresh=True)
+        return _download(balance_csv.encode([orjson.loads(reply.json)], ("execution", "state")))
+
+    @routes.get("/balances", **response_docs(BalancePage), openapi_extra=parameter_docs(_PAGE))
+    async def balances(request: Request) -> Response:
+        """Account for the records of each day, by process, source and target."""
+        return await api.read(request, LIST_BALANCES, query=_PAGE)
+
+    @routes.get("/balances/export", **file_docs, openapi_extra=parameter_docs(_FILTERS))
+    async def export_balances(request: Request) -> Response:
+        """Download the daily balances as CSV."""
+        query, items = query_parameters.validate(request, _FILTERS, limits=api.limits), []
+        while True:
+            reply = await api.fetch(request, LIST_BALANCES, name="", query=query, fresh=True)
+            page = orjson.loads(reply.json)
+            items += page["items"]
+            if not page["next"]:
+                return _download(await asyncio.to_thread(balance_csv.encode, items, ("day",)))
+            query["cursor"] = page["next"]
+
+    return routes
+
+
+def _download(content: bytes) -> Response:
+    headers = {
+        "content-disposition": 'attachment; filename="balance.csv"',
+        "cache-control": "no-store",
+    }
+    return Response(content, headers=headers, media_type="text/csv")
