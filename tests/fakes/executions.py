@@ -192,7 +192,7 @@ class Execution:
         self.delays: list[int] = []
         self.letters: list[FailedDocument] = []
         self.begins_at = ""
-        self.assume = ""
+        self.assume, self.has_new_keys = "", False
         self.most_at_once = 0
         self.fire_deadline = False
         self.is_cancelled = False
@@ -278,7 +278,9 @@ class Execution:
         """Return the facts that the interpreter needs in addition to the process."""
         name, origin = ExecutionId(self.name), ExecutionId(self.origin or self.name)
         facts = ExecutionFacts(name, origin, NOW_MS, 7, settle_ms=2_750, begins_at=self.begins_at)
-        return replace(facts, assume=self.assume, keeps_journal=True)
+        return replace(
+            facts, assume=self.assume, has_new_keys=self.has_new_keys, keeps_journal=True
+        )
 
     def choose(self, choices: list[Instruction]) -> Instruction:
         """Choose the pending instruction that completes next."""

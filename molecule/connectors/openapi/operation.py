@@ -91,6 +91,8 @@ class _Call(HttpRequest):
         # The connection sends the standard header with every request.
         self._adds_key = self._key_header.lower() != "idempotency-key"
         self.effect = operation.effect
+        is_keyed = "key_header" in operation.binding
+        self.relies_on_effect_key = is_keyed and self._method in ("POST", "PATCH")
         if self.effect is Effect.PURE:
             self.default_output = "replace"
 

@@ -61,6 +61,8 @@ def encode(
         tree["removed"] = frame.removed
     if (joint := frame.joint) is not None:
         tree["joint"] = joint.value if isinstance(joint, Joint) else joint.to_dict()
+    if frame.is_guarded:
+        tree["guarded"] = True
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -94,6 +96,8 @@ def restore(
     The callbacks `documents` and `request` decode a document list and a request.
     """
     frame = Effects(sequence, node, tree["next"], documents(tree["outputs"]))
+    if tree.get("guarded"):
+        frame.node, frame.is_guarded = replace(node, effect=Effect.ONCE), True
     frame.unchanged = tree.get("unchanged", 0)
     frame.outputs.extend(sequence.documents.items[frame.next - frame.unchanged : frame.next])
     frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)

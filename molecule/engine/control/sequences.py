@@ -27,7 +27,13 @@ from molecule.engine.flow import (
     variable_access,
     whole_list_operations,
 )
-from molecule.engine.operations import effects, joint_writes, request_accounting, waits
+from molecule.engine.operations import (
+    effects,
+    joint_writes,
+    request_accounting,
+    restored_writes,
+    waits,
+)
 from molecule.engine.protocol.events import BatchesRan, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunStep, StepNote
@@ -106,6 +112,7 @@ def advance(run: Run, sequence: Sequence) -> None:
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
         operation.batching = writes.batching_for(run, sequence, node)
         operation.joint = joint_writes.initial_state(run, node)
+        restored_writes.guard(run, operation)
         request_accounting.count(run, operation, "received", sequence.count)
         effects.proceed(run, operation)
         return

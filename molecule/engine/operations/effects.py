@@ -35,6 +35,7 @@ from molecule.engine.operations import (
     rejected_rows,
     request_accounting,
     request_deadlines,
+    restored_writes,
     retries,
     shared_effect_keys,
     waits,
@@ -162,6 +163,7 @@ def _next_window(run: Run, frame: Effects) -> None:
 
 def resume(run: Run, frame: Effects) -> None:
     """Resume a restored operation with its in-flight effect, or with the next document."""
+    restored_writes.guard(run, frame)
     waits.recheck_gate(frame)
     frame.started_at_ms = frame.started_at_ms or run.now_ms
     intent = run.open.get(frame.key) if frame.key else None
@@ -312,9 +314,9 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     if frame.needs_intent or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
     compensation.register_effect(run, frame, values)
-    if isinstance(event.reply, TakenItems) and event.reply.is_older and not run.facts.assume:
+    if isinstance(event.reply, TakenItems) and event.reply.is_older:
         # The cluster stores this, so later owners start with the same assumption.
-        run.facts = replace(run.facts, assume="verify")
+        run.facts = replace(run.facts, assume=run.facts.assume or "verify", has_new_keys=True)
     if frame.sequence.dropped:
         outputs = resume_points.late_outputs(run, frame, event.reply, values)
         operation_progress.finish_document(frame, outputs)

@@ -141,6 +141,7 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
         failed=frame.failed,
         started_at_ms=frame.started_at_ms,
         is_fresh=is_fresh,
+        is_guarded=frame.is_guarded,
     )
     copy.inner = detached
     run.doubts.append(detached)

@@ -239,6 +239,8 @@ class Effects:
     """The number of the commit that holds the intent."""
     delays: int = 0
     """How often the intent expired before the request was sent; each new intent lasts longer."""
+    is_guarded: bool = field(default=False, kw_only=True)
+    """True if `node` is a `once` copy of an idempotent step; see `restored_writes.py`."""
     is_known_not_done: bool = False
     """Whether it is certain that the current request has not happened before."""
     verify: Sequence | None = None

@@ -92,6 +92,8 @@ class ExecutionFacts:
     """Whether `foreach` iterations may run as child executions instead of locally."""
     assume: str = ""
     """How to treat `once` effects that may have happened before a restore: `done` or `verify`."""
+    has_new_keys: bool = field(default=False, kw_only=True)
+    """True if a run that the restore lost may have written the same data under other keys."""
     batches: bool = False
     """Whether the shell and all nodes support long lists and writes of several documents."""
     batches_in_blocks: bool = True

@@ -77,6 +77,7 @@ class As2Send:
     effect = Effect.ONCE
     was_idempotent = True
     polls_outcome = True
+    relies_on_effect_key = True
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

@@ -9,7 +9,7 @@ from typing import Final, Protocol
 
 from molecule.cluster.lifecycle import unrecorded_requests
 from molecule.cluster.rules.data.document_refs import signal_slot
-from molecule.cluster.rules.executions import child_executions
+from molecule.cluster.rules.executions import child_executions, data_loss_window
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, TriggerAssignment
 from molecule.cluster.state.execution import Execution, Intent, Signal
@@ -75,6 +75,7 @@ def run_message(
         cluster_time_ms=state.time_ms,
         careful=execution.is_isolated or execution.reason == "worker_died",
         begins_at=execution.begins_at,
+        has_new_keys=data_loss_window.has_new_keys(state, execution),
         assume=execution.progress.assume if execution.progress is not None else "",
         cancelled=execution.is_cancelled,
         credentials_version=state.credentials_version,

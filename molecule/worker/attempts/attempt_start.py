@@ -44,6 +44,7 @@ def execution_facts(
         part_step=order.begins_at,
         spreads=parent is None,
         assume=order.assume,
+        has_new_keys=order.has_new_keys,
         batches=order.batches,
         batches_in_blocks=order.rules >= _BATCHES_IN_BLOCKS_RULES,
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,

@@ -174,6 +174,19 @@ def put_at_ms(state: ClusterState, execution: Execution) -> int:
     return min(state.time_ms, state.generation.number) if is_assumed else state.time_ms
 
 
+def has_new_keys(state: ClusterState, execution: Execution) -> bool:
+    """Return whether a lost run may have processed this input under other generated effect keys.
+
+    An execution from the backup keeps its keys, but another may have taken its queue items.
+    """
+    progress = execution.progress
+    if progress is None or not progress.assume:
+        return False
+    origin = execution.origin or execution.id
+    started_ms = execution.accepted_at_ms if origin == execution.id else created_at_ms(origin)
+    return bool(progress.items) or started_ms is None or started_ms >= state.generation.number
+
+
 def _may_repeat(state: ClusterState, execution: Execution) -> bool:
     """Return whether an operator allowed this process to repeat effects after the restore."""
     deployment = state.deployments.get((execution.environment, execution.process))

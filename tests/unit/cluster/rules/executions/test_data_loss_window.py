@@ -54,6 +54,17 @@ def test_input_from_before_a_restore_has_its_effects_verified() -> None:
     assert assumed(replica, "repeated again", came_at_ms=old) == ""
 
 
+def test_only_an_execution_that_the_backup_does_not_know_has_new_keys() -> None:
+    replica = a_restored()
+    release(replica, "verify", verify_for_ms=0)
+    assumed(replica, "message", came_at_ms=LATER_MS - 1)
+    assumed(replica, "retry", origin=execution_ids.make_id(LATER_MS - 1, 7))
+    assumed(replica, "call")
+    state = replica.state
+    new = [one.id for one in state.executions.values() if data_loss_window.has_new_keys(state, one)]
+    assert new == ["message"]
+
+
 def is_old(replica: Replica, item: Item | None = None, **fields: Any) -> bool:
     name = f"e{len(replica.state.executions)}"
     replica.submit(name)
