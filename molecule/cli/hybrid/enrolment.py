@@ -1,5 +1,6 @@
 """The `molecule site` commands that enrol, label and remove sites."""
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import asdict
 from typing import Annotated, Any
@@ -30,6 +31,14 @@ def add(
     keep_overrides: Annotated[
         bool, Parameter(help="Give the site the overrides of a removed site of this name.")
     ] = False,
+    environment: Annotated[
+        tuple[str, ...],
+        Parameter(
+            help="Environment that the site will run. The printed command gives it an empty "
+            "allow list, and the site refuses all others. Can be repeated.",
+            negative=(),
+        ),
+    ] = (),
     shared: CommonOptions = SHARED,
 ) -> None:
     """Add a site to this hub, and print its one-time enrolment token."""
@@ -46,7 +55,13 @@ def add(
             f"site {name} will dial {', '.join(added['addresses'])}\nits token works once, until "
             f"{output.format_timestamp(added['expires_at_ms'])}; run this at the site:"
         )
-        print(f"molecule site connect {added['token']}")
+        flags = "".join(f" --environment {shlex.quote(one)}" for one in environment)
+        print(f"molecule site connect {added['token']}{flags}")
+        if not environment and not renew:
+            output.print_status(
+                "add `--environment NAME` to it, so that the hub's deployers cannot read the "
+                "site's files or send its data anywhere"
+            )
 
 
 def connect(

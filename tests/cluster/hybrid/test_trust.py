@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import re
 import shlex
+from pathlib import Path
 
 import pytest
 from aiohttp import web
@@ -115,6 +116,33 @@ async def test_a_regulated_site_keeps_its_file_and_credential(hybrid, tmp_path):
         await run(site, "care", "export")
         assert erp.received == [("Bearer ward-secret", '{"from":"exchange"}')]
         assert (await site.read("sites"))["uplink"]["blocked_changes"] == []
+        assert other.received == []
+
+
+async def test_the_quick_start_gives_the_hub_no_file_and_no_credential(hybrid, tmp_path):
+    guide = (Path(__file__).parents[3] / "docs/hybrid/README.md").read_text()
+    add, connect = re.search(
+        r"molecule (site add .*?) +#.*\nmolecule (.*) --context", guide
+    ).groups()
+    hub = hybrid.hub
+    async with contextlib.AsyncExitStack() as stack:
+        other = await stack.enter_async_context(server())
+        site = await stack.enter_async_context(Member(tmp_path / "plant", "plant-1", Spec()))
+        for path in ("sites/plant-1", "environments/dev/sites", "environments/side/sites"):
+            stack.push_async_callback(hub.request, "DELETE", f"{API}/{path}")
+        printed = re.search(r"site connect (\S+).*", await cli(hub, add))
+        assert printed[0] == connect.replace("TOKEN", printed[1])
+        assert "warning" not in await cli(site, f"{printed[0]} --proxy none")
+        await site.put(f"{API}/credentials/dev/erp-token", {"value": "plant-secret"})
+        for name, code, texts in (
+            ("dev", "invalid_process", ("refuses the path", f"refuses {other.address}")),
+            ("side", "outbound_list_required", ("side has no allow list",)),
+        ):
+            await attach(hybrid, name, sites=["plant-1"])
+            files = repository(name, tmp_path / "private", other)
+            reasons = await explanations(hub, site, name, files, code)
+            assert all(text in reasons[2] for text in texts)
+            assert not (await run(site, name, "export")).is_success
         assert other.received == []
 
 

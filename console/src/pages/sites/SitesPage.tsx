@@ -24,8 +24,8 @@ const STEPS = [
   ],
   [
     "3. Connect the site",
-    "The site dials out, so it needs no inbound port.",
-    "molecule site connect TOKEN",
+    "The site dials out, so it needs no inbound port. The environment may use only the hosts and files that the site allows.",
+    "molecule site connect TOKEN --environment prod",
   ],
 ];
 
