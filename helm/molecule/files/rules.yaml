@@ -65,6 +65,21 @@ groups:
       first: Change nothing. Preserve the logs and data directories, and report this as a bug.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ConservationGap.md'
+  - alert: RecordsUnexplained
+    expr: max without (instance, pod) (molecule_records_unexplained) > 0
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: processes
+      product: molecule
+    annotations:
+      summary: Some records of {{ $labels.process }} in {{ $labels.environment }} were neither delivered,
+        filtered nor rejected.
+      first: Run `molecule balance --environment {{ $labels.environment }} --process {{ $labels.process
+        }}` to find the step.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RecordsUnexplained.md'
   - alert: DiskFull24h
     expr: predict_linear(molecule_storage_free_bytes[3600s], 86400) < 0
     for: 1800s

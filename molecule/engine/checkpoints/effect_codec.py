@@ -15,7 +15,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
 from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
 from molecule.model.document import is_batch
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import EffectKey

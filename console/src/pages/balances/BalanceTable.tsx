@@ -6,7 +6,20 @@ import { formatCount } from "@/ui/format";
 type Balance = Pick<Schema<"DayBalance">, "totals" | "lines">;
 type Row = Schema<"BalanceCounts"> & Partial<Schema<"BalanceLine">>;
 
-const COUNTS = ["read", "redriven", "split", "repeated", "delivered", "filtered", "rejected", "combined", "unwritten", "waiting", "failed", "unexplained"] as const;
+const COUNTS = [
+  "read",
+  "redriven",
+  "split",
+  "repeated",
+  "delivered",
+  "filtered",
+  "rejected",
+  "combined",
+  "unwritten",
+  "waiting",
+  "failed",
+  "unexplained",
+] as const;
 const ALWAYS_SHOWN = ["read", "delivered", "filtered", "rejected", "waiting"];
 
 const capitalize = (word: string) => word.charAt(0).toUpperCase() + word.slice(1);
@@ -42,6 +55,12 @@ export function BalanceTable({ label, balance }: { label: string; balance: Balan
     },
   ];
   return (
-    <DataTable label={label} rows={rows} rowKey={(row) => [row.role, row.step, row.system, row.in_totals].join()} columns={columns} empty={null} />
+    <DataTable
+      label={label}
+      rows={rows}
+      rowKey={(row) => [row.role, row.step, row.system, row.in_totals].join()}
+      columns={columns}
+      empty={null}
+    />
   );
 }

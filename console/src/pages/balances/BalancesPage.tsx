@@ -24,7 +24,9 @@ export default function BalancesPage() {
     <Page
       title="Balances"
       description="The records of each day (UTC), by source and target. The default period is one week."
-      actions={<DownloadCsv name="balances" read={() => requestFile("/balances/export", { query })} />}
+      actions={
+        <DownloadCsv name="balances" read={() => requestFile("/balances/export", { query })} />
+      }
     >
       <div className="filters">
         <EnvironmentFilter />
@@ -36,7 +38,9 @@ export default function BalancesPage() {
         {(days) =>
           days.length ? (
             <div className="stack">
-              {days.map((day) => <DayCard key={titleOf(day)} balance={day} />)}
+              {days.map((day) => (
+                <DayCard key={titleOf(day)} balance={day} />
+              ))}
             </div>
           ) : (
             <EmptyState icon={Scale} title="No records in this period">

@@ -117,7 +117,8 @@ function CommandDialog({ issued, onClose }: { issued: Issued; onClose: () => voi
         {command}
       </pre>
       <p>
-        For a new site, add <code>--environment NAME</code> for each environment that it will run. Otherwise this hub's deployers can read the site's files and send its data anywhere.
+        For a new site, add <code>--environment NAME</code> for each environment that it will run.
+        Otherwise this hub's deployers can read the site's files and send its data anywhere.
       </p>
       <Notice tone="warning">
         The command is not shown again. It works once, until{" "}

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import time
 
 import pytest
 
@@ -17,6 +18,7 @@ VIEWER = user("viewer")
 @pytest.fixture
 def get(gateway):
     api = Api(gateway)
+    gateway.node.at_ms = int(time.time() * 1000) // DAY_MS * DAY_MS + DAY_MS
 
     async def read(path, actor=VIEWER, status=200):
         response = await api.request(actor, "GET", f"/api/v1/{path}")

@@ -37,7 +37,10 @@ def test_only_the_document_that_an_operator_found_missing_is_sent(later):
 
 @pytest.mark.parametrize("assume", ["verify", "done"])
 def test_a_key_that_the_target_knows_is_sent_again(assume):
-    for execution in (restored(assume, has_new_keys=False), restored(assume, ", effect_key: n")):
+    for execution in (
+        restored(assume, has_new_keys=False),
+        restored(assume, ", effect_key: '\"own/put/\" & n'"),
+    ):
         assert execution.run().state == "COMPLETED"
         assert len(execution.target.received) == 2
 

@@ -11,7 +11,11 @@ const REFRESH_MS = 2_000;
 
 export function Balance({ execution }: { execution: Execution }) {
   const path = { execution: execution.part_of || execution.id };
-  const query = useRead("/executions/{execution}/balance", { path }, { refetchInterval: execution.state === "ASSIGNED" && REFRESH_MS });
+  const query = useRead(
+    "/executions/{execution}/balance",
+    { path },
+    { refetchInterval: execution.state === "ASSIGNED" && REFRESH_MS },
+  );
   const read = () => requestFile("/executions/{execution}/balance/export", { path });
   return (
     <Loaded query={query}>
@@ -21,7 +25,11 @@ export function Balance({ execution }: { execution: Execution }) {
             An execution reports its counts from its first checkpoint.
           </EmptyState>
         ) : (
-          <Card flush title={execution.part_of ? "Records of the parent execution" : "Records"} actions={<DownloadCsv name={`balance-${path.execution}`} read={read} />}>
+          <Card
+            flush
+            title={execution.part_of ? "Records of the parent execution" : "Records"}
+            actions={<DownloadCsv name={`balance-${path.execution}`} read={read} />}
+          >
             <BalanceTable label="Balance" balance={balance} />
           </Card>
         )
