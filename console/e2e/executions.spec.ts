@@ -57,6 +57,24 @@ test("an edited dead letter is redriven with its digits intact", async ({ page, 
   await expect(page.getByRole("group", { name: "Input" })).toContainText("a@example.com");
 });
 
+test("a search for a business key shows the record's journey", async ({ page, open, api }) => {
+  const id = unique("C");
+  const customer = submission("import-customers", { id, company: "Shop", email: "a.b" });
+  await api("POST", "/executions?wait=30s", customer);
+  await open("operator", `/executions?environment=staging&q=${id}`);
+  await page.getByRole("button", { name: "customer", exact: true }).click();
+  const card = page.locator("section", { hasText: `customer=${id} in staging` });
+  await expect(card).toContainText("Rejected");
+  await expectAccessible(page);
+
+  await card.getByRole("button", { name: "Dead letter" }).click();
+  await page.getByRole("button", { name: "Discard", exact: true }).click();
+  const dialog = page.getByRole("dialog", { name: "Discard this dead letter?" });
+  await dialog.getByLabel("Reason").fill("a test customer");
+  await dialog.getByRole("button", { name: "Discard" }).click();
+  await expect(card).toContainText("Discarded");
+});
+
 test("a bulk retry clears only the failures that it showed", async ({ page, open, api }) => {
   const fail = () => api("POST", "/executions?wait=30s", order(unique("SO"), { refuse_once: 410 }));
   const since = Date.now();

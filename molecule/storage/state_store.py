@@ -102,9 +102,9 @@ class StateStore:
         )
         self.erasure = ErasureQueries(pool.scan, cipher)
         self.records = RecordQueries(path, pool, self._buffer, cipher)
-        self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
         self.balances = DailyBalances(pool.lookup, self._buffer.batches)
         self._is_mark_certain = True
+        self._unindexed_bytes = 0
         self._unsummarized_rows = 0
         self._unused_space = UnusedSpace(path)
         self._is_clearing = False
@@ -147,6 +147,7 @@ class StateStore:
                 path, limits, lock=lock, mark=mark, writer=writer, readers=readers, cipher=cipher
             )
             await store._summarize_history()
+            await store._index_all_keys()
         except BaseException:
             for connection in opened:
                 await connection.close()
@@ -256,6 +257,12 @@ class StateStore:
                     flush_statements.Statement(sql, blocks[start : start + _BLOCKS_PER_FLUSH_MAX])
                     for sql in search_index.summarize_block(self._cipher)
                 )
+
+    async def _index_all_keys(self) -> None:
+        self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
+        while self._unindexed_bytes >= key_index.BLOCK_KEY_BYTES:
+            async with self._flushing:
+                await self._index_keys()
 
     async def _index_keys(self) -> None:
         """Extend the index of record keys, which is optional like the search index."""
@@ -380,7 +387,7 @@ class StateStore:
             while count := await self._rewrite_batch(rewrite):
                 done += count
                 yield Progress(done, total)
-        self._unindexed_bytes = key_index.BLOCK_KEY_BYTES
+        await self._index_all_keys()
 
     async def _rewrite_batch(self, rewrite: row_reencryption.TableRewrite) -> int:
         async with self._flushing:

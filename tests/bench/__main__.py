@@ -43,7 +43,7 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk import comparison as bulk
 from tests.bench.bulk import dlt_install
 from tests.bench.bulk import jobs as bulk_jobs
-from tests.bench.depth import erasure
+from tests.bench.depth import erasure, record_search
 from tests.bench.depth import workload as depth
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
@@ -103,6 +103,9 @@ WORKLOADS: Final = {
     "erasure": Workload(
         erasure.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
+    "tracing": Workload(
+        record_search.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
 }
 
 
@@ -135,6 +138,7 @@ _DESCRIPTIONS: Final = {
     "as2": "memory for sending and receiving a 100 MB file over AS2",
     "boomi-import": "importing a Boomi export of 1,000 components (no cluster)",
     "boomi-map": "a translated map with a JavaScript function (one worker, no cluster)",
+    "tracing": "tracing one record among 20,000,000, and the disk space of each",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

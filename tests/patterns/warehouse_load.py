@@ -15,7 +15,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success
 from tests.components import postgresql_server
 from tests.components.postgresql_server import Server
-from tests.patterns import folders
+from tests.patterns import folders, warehouse_records
 
 PATTERN: Final = "warehouse-load"
 SERVERS: Final = ("postgresql",)
@@ -211,4 +211,6 @@ async def run_scenario(
     assert rewrites == (0,), f"{rewrites[0]} rows were written twice"
     bad = list(filter(systems.is_bad, range(2 * each)))
     assert await _rejected(cluster, loads, each) == bad, "the dead letters must be the bad rows"
+    traced = await warehouse_records.check_traces(cluster, systems.server, loads, each)
+    log(f"the traces of {traced:,} random rows match their sources, tables and dead letters")
     log(f"all checksums match {expected[0]:,} rows, each written once; {len(bad):,} dead letters")

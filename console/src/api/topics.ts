@@ -6,7 +6,7 @@ import { CALLER_KEY } from "./queries";
 const ROUTES: Record<string, string[]> = {
   cluster: ["/cluster", "/nodes", "/upgrade", "/triggers", "/executions"],
   executions: ["/executions", "/activity", "/balances", "/cluster$", "/nodes"],
-  failures: ["/failures", "/deadletters"],
+  failures: ["/failures", "/deadletters", "/records"],
   approvals: ["/approvals"],
   bulk_actions: ["/bulk-actions", "/failures"],
   processes: ["/processes", "/environments", "/deployments", "/cluster/held", "/network"],

@@ -29,6 +29,9 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, document = run.ledger, frame.sequence.documents[frame.next]
+    if frame.node.type == "collect" and not reply.ends:
+        ledger.count(frame.node.path, "bypassed")  # The document comes from the completed list.
+        return
     _count_receipt(run, flow, reply)
     is_last = reply.next_request is None
     if is_last:

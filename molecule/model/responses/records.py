@@ -40,10 +40,10 @@ class RecordOrigin(TypedDict):
 
 
 class RecordDeadLetter(TypedDict):
-    """The dead letter of a rejected record. `state` is `open`, `redriven` or `discarded`."""
+    """The dead letter of a rejected record."""
 
     id: Metadata[str]
-    state: Metadata[str]
+    state: Metadata[Literal["open", "redriven", "discarded"]]
     redriven_as: Metadata[str]
     error: ErrorText[str]
 

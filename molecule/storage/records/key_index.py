@@ -22,7 +22,7 @@ BLOCK_KEY_BYTES: Final = 256 * 1024
 PART_WEIGHT: Final = 256
 """A part counts as this many bytes of keys more, which limits the parts in a block."""
 PREFIX_BYTES: Final = 4
-_BLOCKS_AT_ONCE: Final = 256
+_BLOCKS_AT_ONCE: Final = 64
 _REBUILT_AT_ONCE: Final = 32
 
 _CLEAR: Final = """UPDATE key_blocks SET prefixes = NULL WHERE prefixes IS NOT NULL

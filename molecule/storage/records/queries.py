@@ -19,7 +19,7 @@ from molecule.storage.read_pool import ReadPool
 from molecule.storage.records import key_index, tables
 from molecule.storage.write_buffer import WriteBuffer
 
-_Key = tuple[str, str, int]
+PartName = tuple[str, str, int]
 _KEY: Final = "execution, commit_id, number"
 _IN_FAMILY: Final = "(execution = ?3 OR (origin = ?3 AND origin != ''))"
 _PARTS_AT_ONCE: Final = 32
@@ -47,19 +47,31 @@ class RecordQueries:
         pairs += await self._packed("execution, origin", sql, digest, 2 * limit)
         return list({name: origin or name for name, origin in pairs}.items())[:limit]
 
+    async def locate(self, digest: bytes, *, limit: int) -> dict[str, list[PartName]] | None:
+        """Return the parts with a key by origin, or None if there are `limit` or more."""
+        parts = {(row.origin, *row[:3]) for row in self._buffered() if digest in row.content}
+        columns = f"origin, {_KEY}"
+        sql = key_index.parts_with_key(columns, "1", is_encrypted=self._cipher.is_active)
+        parts.update(await self._packed(columns, sql, digest, limit))
+        families: dict[str, list[PartName]] = {}
+        for origin, execution, commit, number in sorted(parts):
+            families.setdefault(origin or execution, []).append((execution, commit, number))
+        return families if len(parts) < limit else None
+
     async def parts_with_key(
-        self, origin: str, digest: bytes, *, bytes_max: float = math.inf
+        self,
+        origin: str,
+        digest: bytes,
+        *,
+        bytes_max: float = math.inf,
+        located: Sequence[PartName] = (),
     ) -> list[JournalRow]:
-        """Return the parts of a family that have a key, even uncommitted, up to a total size."""
+        """Return the parts of a family that have a key, even uncommitted, up to a total size.
+
+        Passing the result of `locate` saves a second search.
+        """
         buffered = [row for row in self._buffered(origin) if digest in row.content]
-        values, is_encrypted = (digest, _UNLIMITED, origin), self._cipher.is_active
-        family = f"FROM journal_parts WHERE {_IN_FAMILY}"
-        ((key_bytes,),) = await self._scan(f"SELECT total(key_bytes) {family}", values)
-        content = key_index.plain("content", is_encrypted=is_encrypted)
-        sql = f"SELECT {_KEY} {family} AND iif(key_bytes, instr({content}, ?1), 0) LIMIT ?2"
-        if key_bytes > _SCANNED_KEY_BYTES_MAX:
-            sql = key_index.parts_with_key(_KEY, _IN_FAMILY, is_encrypted=is_encrypted)
-        keys = await self._packed(_KEY, sql, *values)
+        keys = located or await self._locate_in_family(origin, digest)
         rows = []
         async for row in self._read(keys, buffered):
             if digest in row.content:
@@ -67,6 +79,16 @@ class RecordQueries:
                 if (bytes_max := bytes_max - len(row.content)) <= 0:
                     break
         return rows
+
+    async def _locate_in_family(self, origin: str, digest: bytes) -> list[PartName]:
+        values, is_encrypted = (digest, _UNLIMITED, origin), self._cipher.is_active
+        family = f"FROM journal_parts WHERE {_IN_FAMILY}"
+        ((key_bytes,),) = await self._scan(f"SELECT total(key_bytes) {family}", values)
+        content = key_index.plain("content", is_encrypted=is_encrypted)
+        sql = f"SELECT {_KEY} {family} AND iif(key_bytes, instr({content}, ?1), 0) LIMIT ?2"
+        if key_bytes > _SCANNED_KEY_BYTES_MAX:
+            sql = key_index.parts_with_key(_KEY, _IN_FAMILY, is_encrypted=is_encrypted)
+        return await self._packed(_KEY, sql, *values)
 
     async def parts_about(
         self, origin: str, ranges: Collection[tuple[str, str]], *, key_bytes_max: int, limit: int
@@ -92,7 +114,7 @@ class RecordQueries:
         """Yield all parts of an execution, in no particular order."""
         buffered = [row for row in self._buffered() if row.execution == execution]
         sql = f"SELECT {_KEY} FROM journal_parts WHERE execution = ? AND ({_KEY}) > (?, ?, ?)"
-        after: _Key = (execution, "", 0)
+        after: PartName = (execution, "", 0)
         while keys := await self._packed(
             _KEY, f"{sql} ORDER BY {_KEY} LIMIT 4096", execution, *after
         ):
@@ -128,7 +150,7 @@ class RecordQueries:
             if origin in (None, row.execution, row.origin)
         ]
 
-    def _buffered_edits(self) -> dict[_Key, bytes]:
+    def _buffered_edits(self) -> dict[PartName, bytes]:
         batches = self._buffer.batches
         return {edit[:3]: edit.content for batch in batches for edit in batch.journal_edits}
 
@@ -139,7 +161,7 @@ class RecordQueries:
         return list(map(tuple, orjson.loads(packed)))
 
     async def _read(
-        self, keys: Sequence[_Key], buffered: Sequence[JournalRow]
+        self, keys: Sequence[PartName], buffered: Sequence[JournalRow]
     ) -> AsyncIterator[JournalRow]:
         """Yield the buffered and the stored parts that have content, each once."""
         latest = {row[:3]: row for row in buffered}

@@ -20,6 +20,7 @@ _TRIGGERS: Final[dict[str, Any]] = {
     },
 }
 _BLOCKS: Final = ("call", "decision", "route", "branch", "try", "validate")
+_TRACKED: Final = "tracked"
 _SHEET_ROWS_MAX: Final = 1_000_000
 _CONNECTORS: Final = {"files": "file", "inbox": "file", "store": "sql", "api": "http"}
 
@@ -30,6 +31,8 @@ SCRIPTED: Final = ("post-each", "excel")
 
 
 def ratio_goal(job: str) -> float:
+    if job == _TRACKED:
+        return 1.15
     return 1.5 if job in _BLOCKS else 5
 
 
@@ -47,5 +50,7 @@ def repository() -> dict[str, str]:
     for name, steps in _STEPS.items():
         trigger = _TRIGGERS.get(name, {"type": "manual"})
         process = {"molecule": 1, "process": name, "trigger": trigger, "steps": steps}
+        if name == _TRACKED:
+            process["options"] = {"track": {"line": "line_id"}}
         files[f"processes/{name}.yaml"] = json.dumps(process)
     return files

@@ -10,6 +10,7 @@ plain:
       changed_at: updated_at, remark: note,
       total: '$round_half_up($mul($mul(quantity, unit_price), $sub(1, discount ? discount : 0)), 2)'}
   - &keep {id: keep, type: sql.upsert, connection: store, table: sales, match: [id], exactly_once: true}
+tracked: [*read, *wanted, *row, *keep]
 watched-folder: [*wanted, *row, *keep]
 
 # Other transformations

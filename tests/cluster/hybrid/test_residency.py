@@ -129,6 +129,7 @@ async def read_everything(relayed: RelayedSite) -> None:
     await get(f"environments/{ENVIRONMENT}")
     await get("processes/awaits")
     await get("network")
+    await get("records")
     for name, execution in executions.items():
         for part in ("", "/timeline", "/steps", "/progress", "/balance", "/why", "/result"):
             await get(f"executions/{execution}{part}")
@@ -270,6 +271,14 @@ async def test_a_search_cannot_confirm_a_guess(clinic):
     assert (await clinic.get(f"executions?q={execution}"))["items"]
 
 
+async def test_a_trace_lists_the_sites_that_do_not_share_their_keys(clinic):
+    trace = await clinic.hybrid.hub.read("records", **{"track.patient": "guess"})
+
+    assert trace["items"] == trace["sites_searched"] == []
+    assert [each["site"] for each in trace["sites_not_searched"]] == ["clinic", "lab"]
+    assert all("`business_keys`" in each["reason"] for each in trace["sites_not_searched"])
+
+
 async def test_a_change_is_authorized_and_audited_on_both_sides(clinic):
     hub, path = clinic.hybrid.hub, f"executions/{clinic.planted.executions['asks']}/cancel"
 
@@ -321,6 +330,10 @@ async def test_each_opt_in_reveals_its_own_markers_and_no_others(lab, kind):
     await restart_with(lab, share=[kind])
 
     await read_everything(lab)
+    if kind == "business_keys":
+        (key,) = (await lab.get(f"executions/{lab.planted.executions['rejects']}"))["track"].items()
+        trace = await lab.hybrid.hub.read("records", **{f"track.{key[0]}": key[1]})
+        assert ("lab", "rejected") in {(one["site"], one["outcome"]) for one in trace["items"]}
 
     assert found_in(lab.responses) == found_in(lab.tap.traffic()) == MARKERS[kind]
     assert found_in(files_of(lab.hybrid.hub)) == set()

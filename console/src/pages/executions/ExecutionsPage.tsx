@@ -1,4 +1,5 @@
 import { Inbox, SearchX } from "lucide-react";
+import { useRead } from "@/api/queries";
 import { SITE } from "@/api/site";
 import { useCan, useShares } from "@/app/session";
 import { Card, EmptyState, LinkButton, Page, Select, STATES, useUrlState } from "@/ui";
@@ -7,6 +8,7 @@ import { PARKED, UNFINISHED, useExecutions } from "./execution";
 import { ExecutionTable } from "./ExecutionTable";
 import { ExportButton } from "./ExportButton";
 import { LinkedFilter, ScopeFilters, SearchFilter, useScope } from "./filters";
+import { keyFilter, RecordJourneys, TraceButtons } from "./RecordJourneys";
 import { RunProcessButton } from "./RunProcessButton";
 
 const STATE_OPTIONS = [
@@ -25,12 +27,23 @@ export default function ExecutionsPage() {
   const [errorCode] = useUrlState("error_code");
   const [superseded] = useUrlState("superseded");
   const [sort, setSort] = useUrlState("sort", "-accepted");
-  const filters = { ...scope, q: text.trim(), state, step, error_code: errorCode, superseded };
-  const executions = useExecutions({ ...filters, sort, limit: 50 });
   const isKnownState = STATE_OPTIONS.some(({ value }) => value === state);
   const shares = useShares();
   const isShared = shares("business_keys") && shares("error_messages");
   const readsPayloads = isShared && can({ permission: "payload.read", anywhere: true });
+
+  const traces =
+    shares("business_keys") &&
+    can({ permission: "payload.read", anywhere: true }) &&
+    can({ permission: "execution.timeline", anywhere: true });
+  const q = text.trim();
+  const place = { environment: scope.environment, process: scope.process };
+  const tracked = useRead("/records", { query: place }, { enabled: traces && q !== "" });
+  const names = tracked.data?.tracked_keys ?? [];
+  // An error text may also have the form NAME=VALUE.
+  const key = names.some((name) => q.startsWith(`${name}=`)) ? keyFilter(q) : undefined;
+  const filters = { ...scope, ...(key ?? { q }), state, step, error_code: errorCode, superseded };
+  const executions = useExecutions({ ...filters, sort, limit: 50 });
 
   const empty = Object.values(filters).some(Boolean) ? (
     <EmptyState
@@ -94,6 +107,13 @@ export default function ExecutionsPage() {
           names={{ true: "yes", false: "no" }}
         />
       </div>
+      {traces &&
+        q &&
+        (keyFilter(q) ? (
+          <RecordJourneys text={q} scope={place} />
+        ) : (
+          <TraceButtons text={q} names={names} />
+        ))}
       <Card flush>
         <Paged query={executions}>
           {(rows) => (

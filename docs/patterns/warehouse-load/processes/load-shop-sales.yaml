@@ -3,7 +3,7 @@ process: load-shop-sales
 description: Copy the web shop's new and changed orders into the warehouse.
 owner: data@example.com
 trigger: {type: schedule, cron: "0 2 * * *", zone: UTC}
-options: {overlap: queue, timeout: 2h}
+options: {overlap: queue, timeout: 2h, track: {sale: id}}
 steps:
   - id: read
     type: sql.query

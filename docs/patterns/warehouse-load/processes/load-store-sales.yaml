@@ -3,7 +3,7 @@ process: load-store-sales
 description: Load the stores' nightly CSV file into the warehouse.
 owner: data@example.com
 trigger: {type: schedule, cron: "0 1 * * *", zone: UTC}
-options: {overlap: queue, timeout: 2h, max_failed: 10%}
+options: {overlap: queue, timeout: 2h, max_failed: 10%, track: {sale: sale}}
 steps:
   - {id: read, type: file.read, connection: files, path: store-sales.csv, format: csv, timeout: 30m}
   - id: row

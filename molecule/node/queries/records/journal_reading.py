@@ -10,7 +10,7 @@ from molecule.model.records.journal import Heading, JournalWriter, Kind
 from molecule.model.records.journeys import journeys
 from molecule.model.records.outcomes import Journey
 from molecule.model.runtime.journal_rows import JournalRow
-from molecule.storage.records.queries import RecordQueries
+from molecule.storage.records.queries import PartName, RecordQueries
 
 _PARTS_MAX: Final = 30_000
 _BYTES_MAX: Final = 64 * 1024 * 1024
@@ -21,10 +21,15 @@ _STAND_IN: Final = journal.key_digest("", "")
 
 
 async def read_journeys(
-    records: RecordQueries, origin: str, digest: bytes, *, limit: int | None = None
+    records: RecordQueries,
+    origin: str,
+    digest: bytes,
+    *,
+    limit: int | None = None,
+    located: Sequence[PartName] = (),
 ) -> tuple[list[Journey], bool]:
     """Return the journeys of a family's records with a key, and whether all parts were read."""
-    keyed = await records.parts_with_key(origin, digest, bytes_max=_BYTES_MAX)
+    keyed = await records.parts_with_key(origin, digest, bytes_max=_BYTES_MAX, located=located)
     is_whole = _size_bytes(keyed) < _BYTES_MAX
     keyed = await records.committed(keyed)
     names = await asyncio.to_thread(_ids_with_key, keyed, digest)

@@ -55,5 +55,9 @@ class Rejections:
         name = f"{row.log_index}.{row.position}"
         resolved = dead_letter_resolution.find_resolved(self._state(), name)
         redrive = resolved.execution if resolved else ""
-        state = "redriven" if redrive else "discarded" if resolved else "open"
-        return {"id": name, "state": state, "redriven_as": redrive, "error": row.error}
+        return {
+            "id": name,
+            "state": "redriven" if redrive else "discarded" if resolved else "open",
+            "redriven_as": redrive,
+            "error": row.error,
+        }

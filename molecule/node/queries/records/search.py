@@ -53,7 +53,7 @@ class RecordSearch:
         tracer = Tracer(sources, digest, search.within, search.limit + 1)
         # An execution that has not started has only the keys with which it was accepted.
         accepted = await sources.executions.search(replace(search, limit=self._limit_max))
-        matches = await sources.records.executions_with_key(digest, limit=EXECUTIONS_MAX)
+        matches = await tracer.holders()
         # A redrive inherits the keys of its execution's first document, whichever record it has.
         stamped = {one["origin"]: one for one in accepted["items"] if not one.get("begins_at")}
         members = {origin: name for name, origin in matches}

@@ -16,6 +16,7 @@ from molecule.model.runtime.journal_rows import link_of
 from molecule.node.operation_handlers import View
 from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.node.queries.records import journal_reading
+from molecule.node.queries.records.journal_matches import EXECUTIONS_MAX
 from molecule.node.queries.records.journey_views import (
     event_view,
     journey_view,
@@ -23,7 +24,7 @@ from molecule.node.queries.records.journey_views import (
     state_event,
 )
 from molecule.node.queries.records.rejections import Rejections
-from molecule.storage.records.queries import RecordQueries
+from molecule.storage.records.queries import PartName, RecordQueries
 
 _EVENTS_MAX: Final = 200
 _DEPTH_MAX: Final = 32
@@ -48,9 +49,18 @@ class Tracer:
     ) -> None:
         self._sources, self._digest, self._within, self._limit = sources, digest, within, limit
         self._families: dict[str, list[RecordJourney]] = {}
+        self._located: Mapping[str, list[PartName]] = {}
         self._queued: dict[str, Mapping[str, str]] = {}
         self.continuations: set[str] = set()
         """The executions whose journeys have become part of their senders' journeys."""
+
+    async def holders(self) -> list[tuple[str, str]]:
+        """Return executions that have the key in their journals, each with its origin."""
+        records = self._sources.records
+        if (located := await records.locate(self._digest, limit=_FAMILIES_MAX)) is None:
+            return await records.executions_with_key(self._digest, limit=EXECUTIONS_MAX)
+        self._located = located
+        return [(parts[-1][0], origin) for origin, parts in located.items()]
 
     async def execution(self, name: str) -> View | None:
         """Return an execution, or None if it is purged or hidden from the caller."""
@@ -66,7 +76,11 @@ class Tracer:
         if origin not in self._families:
             views = self._families[origin] = []
             journeys, is_complete = await journal_reading.read_journeys(
-                self._sources.records, origin, self._digest, limit=self._limit
+                self._sources.records,
+                origin,
+                self._digest,
+                limit=self._limit,
+                located=self._located.get(origin, ()),
             )
             for journey in journeys:
                 if view := await self._describe(journey, depth):
@@ -122,8 +136,6 @@ class Tracer:
         later: list[RecordOutcome] = []
         for event in journey.events[:_EVENTS_MAX]:
             view["events"].append(event_view(event, execution["process"]))
-            if event.kind is Kind.REDRIVEN and execution["actor"].startswith("collect"):
-                view["events"][-1]["kind"] = "collected"
             is_handler = event.marks & Mark.HANDLER
             if event.kind is Kind.REJECTED:
                 later += await self._add_dead_letters(view, event)

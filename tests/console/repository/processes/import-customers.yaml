@@ -3,6 +3,7 @@ process: import-customers
 description: Clean customer records and send them to the CRM. Invalid records become dead letters.
 owner: sales@example.com
 trigger: {type: manual}
+options: {track: {customer: id}}
 steps:
   - id: customers
     type: foreach
