@@ -285,9 +285,6 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.RecordCheckpoint, execution_commands.record_checkpoint, Sender.ANY_NODE
     ),
     "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE, since=9),
-    "replace_journal_part": define(
-        wire.ReplaceJournalPart, journal_commands.replace_part, Sender.MEMBER, since=9
-    ),
     "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
     "confirm_effects": define(
         wire.ConfirmEffects, effect_commands.confirm_effects, Sender.ANY_NODE

@@ -6,6 +6,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.model.naming import part_ids
+from molecule.model.runtime.failed_steps import RESUME_SLOT
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
 from molecule.storage.read_pool import Rows
@@ -13,6 +14,11 @@ from molecule.storage.read_pool import Rows
 _LINK_PREFIX: Final = "\x01"
 """Precedes an execution's id in the name of a `history_track` row that is a link, not a key."""
 _EXECUTION_ACTOR: Final = "execution:"
+_UNTRACKED: Final = (
+    "FROM history AS h WHERE environment = ?1 AND (submitted_at_ms < ?3 OR NOT EXISTS "
+    "(SELECT 1 FROM history_track AS t WHERE t.execution = h.execution AND +t.name = ?2))"
+)
+"""The finished executions that lack a business key, or took it from their first document only."""
 _KEYS_AT_ONCE: Final = 2_000
 
 
@@ -81,6 +87,53 @@ class ErasureQueries:
         sql = "SELECT execution FROM history_track WHERE name = ?"
         return await self._column(sql, _LINK_PREFIX + execution)
 
+    async def attempts(self, origin: str) -> list[str]:
+        """Return the finished retries, resumes and redrives of an execution."""
+        return await self._names(
+            "SELECT execution FROM history_track CROSS JOIN history AS h USING (execution) "  # noqa: S608
+            f"WHERE name = ? AND {sql_queries.body_field('origin', self._cipher)} = ?",
+            *(_LINK_PREFIX + origin, origin),
+        )
+
+    async def count_untracked(self, environment: str, name: str, since_ms: int) -> Rows:
+        """Return each process with the number of its executions that the key does not cover."""
+        sql = f"SELECT process, count(*) {_UNTRACKED} GROUP BY +process ORDER BY 2"
+        return await self._scan(sql, (environment, name, since_ms))
+
+    async def untracked_with(
+        self, environment: str, name: str, since_ms: int, process: str, text: str
+    ) -> list[str]:
+        """Return those executions of one process that may contain a string."""
+        may_contain = self._may_contain("h.execution", "?5")
+        sql = f"SELECT execution {_UNTRACKED} AND process = ?4 AND {may_contain}"
+        return await self._names(sql, environment, name, since_ms, process, _escaped(text))
+
+    async def that_may_contain(self, executions: Iterable[str], text: str) -> list[str]:
+        """Return the executions whose rows contain a string, or refer to content that may."""
+        may_contain = self._may_contain("named.value", "?2")
+        sql = f"SELECT value AS execution FROM json_each(?1) AS named WHERE {may_contain}"  # noqa: S608
+        return await self._names(sql, _json(executions), _escaped(text))
+
+    def _may_contain(self, execution: str, text: str) -> str:
+        inline, in_body = self._plain("inline"), f"instr({self._plain('body')}, {text})"
+        marks = (text, "CAST('\"$bytes\"' AS BLOB)", "CAST('\"digest\"' AS BLOB)")
+        in_payload = " OR ".join(f"instr({inline}, {mark})" for mark in marks)
+        in_payload += f" OR digest IS NOT NULL OR {self._plain('slot')} = '{RESUME_SLOT}'"
+        conditions = (
+            f"EXISTS (SELECT 1 FROM {table} WHERE execution = {execution} AND ({test}))"  # noqa: S608
+            for table, test in {
+                "payloads": in_payload,
+                "history": in_body,
+                "timeline": in_body,
+            }.items()
+        )
+        return f"({' OR '.join(conditions)})"
+
+    async def _names(self, sql: str, *values: object) -> list[str]:
+        """Return a query's executions through a single result row; see `table_scan.py`."""
+        (packed,) = await self._column(f"SELECT json_group_array(execution) FROM ({sql})", *values)  # noqa: S608
+        return list(orjson.loads(packed))
+
     async def unlinked_successors(self, environment: str, until_ms: int) -> Rows:
         """Return the id, origin and actor of the retries and children that finished by `until_ms`.
 
@@ -118,8 +171,9 @@ class ErasureQueries:
         quoted = " OR ".join(f"instr({self._plain(name)}, ?2)" for name in columns)
         return await self._scan(
             "SELECT log_index, position FROM dead_letters WHERE environment = ?1 "  # noqa: S608
-            f"AND (digest IS NOT NULL OR instr({self._plain('inline')}, ?3) OR {quoted})",
-            [environment, text, orjson.dumps(text)[1:-1]],
+            f"AND (digest IS NOT NULL OR instr({self._plain('inline')}, ?3) OR {quoted} "
+            f"OR instr({self._plain('inline')}, ?4))",
+            [environment, text, _escaped(text), b'"$bytes"'],
         )
 
     def _plain(self, column: str) -> str:
@@ -127,6 +181,10 @@ class ErasureQueries:
 
     async def _column(self, sql: str, *values: object) -> list[Any]:
         return [row[0] for row in await self._scan(sql, values)]
+
+
+def _escaped(text: str) -> bytes:
+    return orjson.dumps(text)[1:-1]
 
 
 def _json(values: Iterable[object]) -> str:

@@ -11,7 +11,7 @@ from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.storage import audit_sql, daily_balances, timeline_packs
+from molecule.storage import audit_sql, daily_balances, erasure_statements, timeline_packs
 from molecule.storage.records import tables as record_tables
 from molecule.storage.row_checksums import (
     body_checksum,
@@ -135,6 +135,9 @@ def merge_batches(
             ),
             *(_encrypted(statement, cipher) for statement in statements),
         ]
+    for row in chain.from_iterable(batch.rewritten for batch in batches):
+        updates = erasure_statements.statements(row, cipher)
+        statements += (Statement(sql, [values]) for sql, values in updates)
     return [grouped for each in statements if each.values for grouped in _grouped(each)]
 
 

@@ -98,6 +98,19 @@ class DeadLetterRow(NamedTuple):
     size_bytes: int
 
 
+class FactRow(NamedTuple):
+    """A new JSON value for one fact of a timeline event."""
+
+    execution: str
+    log_index: int
+    position: int
+    name: str
+    value: str
+
+
+RewrittenRow = PayloadRow | DeadLetterRow | HistoryRow | FactRow
+
+
 @dataclass(frozen=True, slots=True)
 class Batch:
     """The changes made by one or more log entries.
@@ -123,6 +136,8 @@ class Batch:
     """The sequence number up to which audit records are deleted, or 0."""
     events: Sequence[TimelineEvent] = ()
     """Timeline events to store in packs, which release 0.2.0 cannot read."""
+    rewritten: Sequence[RewrittenRow] = ()
+    """New forms of stored rows. The old forms stay readable until the flush."""
     erased: Sequence[str] = ()
     """Finished executions whose rows are deleted. They stay readable until the flush."""
     journal: Sequence[JournalRow] = ()

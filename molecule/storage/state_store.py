@@ -22,6 +22,7 @@ from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import (
     audit_sql,
+    erasure_statements,
     flush_statements,
     read_pool,
     retention_sql,
@@ -142,6 +143,8 @@ class StateStore:
                 # A statement that writes many rows would otherwise journal to a temporary file.
                 await writer.execute("PRAGMA temp_store=MEMORY")
                 await writer.create_function("encrypt", 1, cipher.encrypt)
+                for name, function in erasure_statements.FUNCTIONS.items():
+                    await writer.create_function(name, -1, function)
                 mark = await read_mark(writer)
             store = cls(
                 path, limits, lock=lock, mark=mark, writer=writer, readers=readers, cipher=cipher

@@ -13,6 +13,7 @@ from tests.cluster.test_credentials import holding
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
 ERASED, OTHER, ENCRYPTED = "erased-6c1f0d92ab", "other-83be41f7c5", "hidden-2d90a7e6f4"
+NEIGHBOUR = "next-51d7c0e3b8"
 OPTIONS = "{track: {patient: patient}, concurrency: {by: patient}, on_dead_letter: hold_key}"
 PROCESSES = {
     "admits": """
@@ -32,6 +33,16 @@ PROCESSES = {
     "{id: c, type: collect, by: \"'ward'\", max: 9, timeout: 1h}, {id: n, type: log, message: x}]",
     "waits": "[{id: answer, type: await, signal: go}]",
 }
+LISTS = """process: lists
+options: {track: {patient: patient}}
+steps:
+  - {id: rows, type: split, path: rows}
+  - {id: note, type: log, message: "saw ${patient}"}
+  - {id: row, type: map, to: {name: name, bad: bad, ward: $parent.ward}}
+  - {id: bad, type: raise, code: BAD, message: "${name}", when: bad, on_error: dead_letter}
+  - {id: each, type: foreach, spread: true, at_once: 2,
+     steps: [{id: n, type: log, message: "${name}"}]}
+"""
 
 
 class ClinicCluster(Cluster):
@@ -44,6 +55,7 @@ class ClinicCluster(Cluster):
         files["processes/untracked.yaml"] = (
             head + 'process: untracked\nsteps: [{id: note, type: log, message: "${patient}"}]\n'
         )
+        files["processes/lists.yaml"] = head + LISTS
         files["connections/target.yaml"] = "connection: target\nconnector: http\n"
         files["environments/clinic.yaml"] = (
             "environment: clinic\nrecord_documents: on\n"
@@ -71,8 +83,25 @@ class ClinicCluster(Cluster):
         await self.ended(retry.json()["execution"])
         return ids
 
+    async def plant_list(self, person):
+        """Run a list in which the person and two others each have a good and a bad row."""
+        rows = [
+            {"patient": each, "name": f"name{each}", "bad": is_bad}
+            for each in (person, NEIGHBOUR, "third-person")
+            for is_bad in (False, True)
+        ]
+        body = {"process": "lists", "input": {"ward": "east", "rows": rows}}
+        response = await retry_until_success(
+            lambda: self.post("/api/v1/executions", body, key=f"list-{person}")
+        )
+        await self.ended(response.json()["execution"])
+
     def files_with(self, person, node):
         return holding(self.place(node).data, person.encode())
+
+
+def own_data(records):
+    return [record for record in records if record["kind"] != "dead_letter_record"]
 
 
 async def test_a_person_is_erased_from_every_voter(tmp_path, capsys):
@@ -92,6 +121,9 @@ async def test_a_person_is_erased_from_every_voter(tmp_path, capsys):
     async with ClinicCluster(tmp_path) as cluster:
         await cluster.plant(OTHER)
         planted = await cluster.plant(ERASED)
+        await cluster.plant_list(ERASED)
+        neighbours = await exported(NEIGHBOUR)
+        assert ERASED not in json.dumps(neighbours)
         others = await exported(OTHER)
         kinds = {record["kind"] for record in others}
         assert kinds == {"execution", "dead_letter", "queue_item", "table_row"}
@@ -122,6 +154,8 @@ async def test_a_person_is_erased_from_every_voter(tmp_path, capsys):
 
         await wait_for(is_clean, "the scrub", 120, lambda: cluster.files_with(ERASED, offline))
         assert await exported(OTHER) == others
+        # The person's dead letter had a copy of the list as its `$parent`.
+        assert own_data(await exported(NEIGHBOUR)) == own_data(neighbours) != []
         assert all(cluster.files_with(OTHER, node) for node in NODES)
         audit = await cli("audit", "list", "--limit", "500", "-o", "json")
         assert "data.erase" in audit
@@ -135,6 +169,7 @@ async def test_a_person_is_erased_from_every_voter(tmp_path, capsys):
         await retry_until_success(lambda: cluster.put("/api/v1/environments/clinic/encryption", {}))
         await cluster.plant(ENCRYPTED)
         assert len(await exported(ENCRYPTED)) == len(others)
+        await cluster.plant_list(ENCRYPTED)
         await cli("erase", "--track", f"patient={ENCRYPTED}", "--yes", "--cancel")
         assert await exported(ENCRYPTED) == []
         assert await exported(OTHER) == others

@@ -110,7 +110,7 @@ def erase(
             wait_for_scrub(cluster)
     if incomplete := [report["environment"] for report in reports if not report["complete"]]:
         raise Failure(
-            f"some data was not erased in {', '.join(incomplete)}",
+            f"some data was not erased or not searched in {', '.join(incomplete)}",
             hint="resolve the reasons in the report, and run the command again",
         )
 
@@ -133,6 +133,7 @@ def _request(
         if shared.output == "table" and report["erased"]:
             output.print_table(report["erased"], ("kind", "location", "count"))
         _print_obstacles("not erased", report["kept"])
+    _print_unsearched(reports)
     if is_final and shared.output != "table":
         output.show({"items": reports}, form=shared.output)
     return reports
@@ -146,6 +147,15 @@ def _print_obstacles(verdict: str, groups: Sequence[Mapping[str, Any]]) -> None:
         output.print_status(f"{verdict}: {data}{location}{executions}: {group['explanation']}")
 
 
+def _print_unsearched(reports: Sequence[Mapping[str, Any]]) -> None:
+    lines = []
+    for each in (each for report in reports for each in report.get("not_searched") or ()):
+        executions = f"{output.pluralize(each['count'], 'execution')} of {each['location']}: "
+        lines.append(f"not searched: {executions if each['count'] else ''}{each['explanation']}")
+    for line in dict.fromkeys(lines):
+        output.print_status(line)
+
+
 def _export(
     cluster: ClusterClient, environments: Sequence[str], body: Mapping[str, Any], path: Path
 ) -> None:
@@ -153,7 +163,7 @@ def _export(
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except OSError as error:
         raise Failure(f"cannot create {path}: {error.strerror}", hint="name a new file") from None
-    count = 0
+    count, last_pages = 0, []
     try:
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
             for environment in environments:
@@ -165,7 +175,9 @@ def _export(
                     file.writelines(f"{output.json_line(item)}\n" for item in page["items"])
                     count, cursor = count + len(page["items"]), page["next"]
                 _print_obstacles("not exported", page["omitted"])
+                last_pages.append(page)
     except BaseException:
         path.unlink()  # A partial export would look complete.
         raise
+    _print_unsearched(last_pages)
     output.print_status(f"wrote {output.pluralize(count, 'record')} to {path}")

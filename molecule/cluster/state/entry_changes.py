@@ -20,7 +20,7 @@ from molecule.model.records.balance_sheets import Posting
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.wire.v1.commands_pb2 import Payload
+from molecule.wire.v1.commands_pb2 import EraseData, Payload
 
 Row = tuple[str, str, bytes | None]
 """A snapshot row: table, key and encoded value. A value of None means the row was deleted."""
@@ -160,6 +160,8 @@ class Changes:
     journal: list[JournalRow] = field(default_factory=list)
     journal_edits: list[JournalEdit] = field(default_factory=list)
     handovers: list[HandoverRow] = field(default_factory=list)
+    rewrites: tuple[EraseData, ...] = ()
+    """The commands whose rewritten rows must replace the stored ones."""
     audit_records: list[tuple[int, bytes]] = field(default_factory=list)
     """New records of the audit log, with their sequence numbers."""
     audit_expired: int = 0

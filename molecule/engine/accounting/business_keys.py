@@ -102,7 +102,7 @@ def _record_keys(
         for name, (own, texts) in keys.items():
             if texts and head.step not in ledger.keyed.setdefault(name, []):
                 ledger.keyed[name].append(head.step)
-            entries.write(run, head, own, keys=key_digests(name, texts))
+            entries.write(run, replace(head, detail=name), own, keys=key_digests(name, texts))
         absent = {name: wanted[name] for name, (_, texts) in keys.items() if not texts}
         if absent and not head.marks and (members := _array_items(run, head, part)):
             _record_keys(run, replace(head, marks=Mark.BY_POSITION.value), absent, members)

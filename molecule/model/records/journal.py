@@ -35,6 +35,7 @@ class Kind(StrEnum):
     """The meaning of an entry for its documents."""
 
     KEYS = "keys"
+    """`detail` is the name of the business key."""
     INPUT = "input"
     """They started the execution. `detail` names their file or message."""
     REDRIVEN = "redriven"

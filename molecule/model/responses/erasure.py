@@ -1,6 +1,6 @@
 """The responses about erasures and exports of one person's data."""
 
-from typing import Any
+from typing import Any, NotRequired
 
 from typing_extensions import TypedDict
 
@@ -22,11 +22,26 @@ class ErasureGroup(TypedDict):
     executions: Metadata[list[str]]
 
 
+class UnsearchedData(TypedDict):
+    """Data that a request did not search.
+
+    `gap`: Whether these are `count` stored executions of the process `location` that may have the
+    person. False for excluded executions, and for the places that no request searches.
+    """
+
+    kind: Metadata[str]
+    location: Metadata[str]
+    count: Metadata[int]
+    gap: Metadata[bool]
+    explanation: Metadata[str]
+
+
 class ErasureReport(TypedDict):
     """The data that was erased and kept, or that would be if `plan` is true.
 
     `erasure`: The id of the recorded erasure; empty for a plan.
-    `complete`: Whether nothing that was found remains, except on request; false for a plan.
+    `complete`: Whether the search has no gap and nothing that it found remains, except on request.
+    False for a plan.
     """
 
     environment: Metadata[str]
@@ -36,10 +51,11 @@ class ErasureReport(TypedDict):
     summary: BusinessKey[str]
     erased: BusinessKey[list[ErasureGroup]]
     kept: BusinessKey[list[ErasureGroup]]
+    not_searched: NotRequired[BusinessKey[list[UnsearchedData]]]
 
 
 class ExportedRecord(TypedDict):
-    """An execution, dead letter, queue item or table row."""
+    """An execution, dead letter, queue item or table row, or records from shared data."""
 
     environment: Metadata[str]
     kind: Metadata[str]
@@ -52,4 +68,5 @@ class ExportPage(TypedDict):
 
     items: list[ExportedRecord]
     omitted: BusinessKey[list[ErasureGroup]]
+    not_searched: NotRequired[BusinessKey[list[UnsearchedData]]]
     next: Metadata[str | None]

@@ -108,6 +108,7 @@ class Execution(ExecutionHead):
     executions are not recorded. `sent_to` is present once it has sent a request to another system.
     `caught_errors` is present once the process has handled an error and continued.
     `resumed_at` is present if it continues a failed execution at that step.
+    `input_erased` is present if an erasure has removed one person's records from its input.
     """
 
     idempotency_key: BusinessKey[str]
@@ -121,6 +122,7 @@ class Execution(ExecutionHead):
     deadline_at_ms: Metadata[int]
     expires_at_ms: NotRequired[Metadata[int]]
     begins_at: NotRequired[Metadata[str]]
+    input_erased: NotRequired[Metadata[bool]]
     resumed_at: NotRequired[Metadata[str | None]]
     traceparent: NotRequired[TraceParent[str]]
     assume: NotRequired[Metadata[str]]

@@ -77,10 +77,7 @@ class DraftStore:
         new = _by_name(draft.id, chunks)
         growth = sum(map(len, new.values())) - sum(map(len, old.values()))
         self._require_room(growth, is_new=before is None)
-        changes = [DRAFTS.put(draft.id, draft, expected=before.version if before else 0)]
-        changes += (_CHUNKS.put(name, text) for name, text in new.items() if old.get(name) != text)
-        changes += (_CHUNKS.delete(name) for name in old if name not in new)
-        await self._records.commit(actor, changes, within_s=within_s)
+        await self._records.commit(actor, changes_to(draft, chunks, before), within_s=within_s)
 
     async def delete(self, actor: Actor, stored: StoredDraft, *, within_s: float) -> None:
         """Delete a draft. Raises `Conflict` if it has changed since it was read."""
@@ -102,6 +99,17 @@ class DraftStore:
         records = self._state().access.kinds.get(_CHUNKS.name, {}).values()
         if growth > 0 and growth + sum(len(each.value) for each in records) > STORED_BYTES_MAX:
             raise Conflict(f"all drafts together may hold {STORED_BYTES_MAX} bytes: {advice}")
+
+
+def changes_to(
+    draft: Draft, chunks: Mapping[str, list[str]], before: StoredDraft | None
+) -> list[c.AccessChange]:
+    """Return the changes that store a draft, on condition that `before` is still current."""
+    old, new = _by_name(draft.id, before.chunks if before else {}), _by_name(draft.id, chunks)
+    changes = [DRAFTS.put(draft.id, draft, expected=before.version if before else 0)]
+    changes += (_CHUNKS.put(name, text) for name, text in new.items() if old.get(name) != text)
+    changes += (_CHUNKS.delete(name) for name in old if name not in new)
+    return changes
 
 
 async def pack(part: str, content: Mapping[str, Any]) -> list[str]:

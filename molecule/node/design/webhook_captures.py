@@ -7,11 +7,13 @@ commit. Only a caller with `payload.read` for the process can start or read a ca
 import secrets
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from itertools import count, takewhile
 from typing import Final
 
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.naming import http_path
 from molecule.model.naming.bearer_secrets import secret_digest, session_id
@@ -153,6 +155,21 @@ class WebhookCaptureHandlers:
         capture = self._records.get(_CAPTURES, name)
         count = max(1, capture.chunks if capture else 0)
         return [_CHUNKS.delete(f"{name}/{number}") for number in range(count)]
+
+
+def stored(
+    state: ClusterState, environment: str
+) -> list[tuple[str, list[str], list[c.AccessChange]]]:
+    """Return the process, the chunks and the deletion of each request, even if it has expired."""
+    records, requests = state.access.kinds.get(_CHUNKS.name, {}), []
+    for first in records:
+        name, _, number = first.rpartition("/")
+        if number == "0" and name.startswith(f"{environment}/"):
+            names = list(takewhile(records.__contains__, (f"{name}/{n}" for n in count())))
+            chunks = [_CHUNKS.decode(records[each]) for each in names]
+            deletions = [*map(_CHUNKS.delete, names), _CAPTURES.delete(name)]
+            requests.append((name.partition("/")[2], chunks, deletions))
+    return requests
 
 
 def _require_payloads(actor: Actor, name: str) -> None:

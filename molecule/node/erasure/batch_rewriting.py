@@ -1,27 +1,33 @@
-"""Store copies of dead letter batches without the members that a command erases."""
+"""Store copies of dead letter batches without the members and records that a command erases."""
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Mapping
 
+from molecule.cluster.rules.data import record_removal
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.naming.ids import LetterId
-from molecule.node.erasure.search import Sources
+from molecule.node.erasure.sources import Sources
 from molecule.wire.v1 import commands_pb2 as c
 
 
 async def add_rewritten_batches(command: c.EraseData, sources: Sources) -> None:
     """Give the command a replacement for each batch that holds one of its dead letters."""
-    erased: defaultdict[LetterId, set[int]] = defaultdict(set)
+    changed: defaultdict[LetterId, dict[int, c.DeadLetter | None]] = defaultdict(dict)
     for letter in command.letters:
         batch, offset = dead_letter_batches.locate(letter.id)
         if offset:
-            erased[batch].add(offset)
-    for batch, offsets in erased.items():
+            changed[batch][offset] = None
+    for at, rewritten in reversed(list(enumerate(command.rewritten_letters))):
+        batch, offset = dead_letter_batches.locate(f"{rewritten.index}.{rewritten.number}")
+        if offset:
+            changed[batch][offset] = command.rewritten_letters.pop(at).content
+    for batch, members in changed.items():
         if (record := sources.state().letters.get(batch)) is None:
             continue
         content = await sources.payloads.get(record.digests[0])
-        stored = await sources.payloads.put(await asyncio.to_thread(_without, content, offsets))
+        content = await asyncio.to_thread(_changed, content, members)
+        stored = await sources.payloads.put(content, execution=record_removal.upload_name(command))
         command.batches.add(
             id=batch,
             previous_digest=record.digests[0],
@@ -29,6 +35,12 @@ async def add_rewritten_batches(command: c.EraseData, sources: Sources) -> None:
         )
 
 
-def _without(content: bytes, offsets: Collection[int]) -> bytes:
-    members = dead_letter_batches.decode(content).values()
-    return dead_letter_batches.encode(each for each in members if each.offset not in offsets)
+def _changed(content: bytes, changes: Mapping[int, c.DeadLetter | None]) -> bytes:
+    members = dead_letter_batches.decode(content)
+    for offset in changes.keys() & members.keys():
+        if (new := changes[offset]) is None:
+            del members[offset]
+        else:
+            text = new.payload.inline.decode()
+            members[offset] = members[offset]._replace(error=new.error, content=text)
+    return dead_letter_batches.encode(members.values())

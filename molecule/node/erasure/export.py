@@ -4,17 +4,20 @@ import asyncio
 from typing import Any, Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import LetterId
 from molecule.model.operations.executions import GET_EXECUTION, GET_TIMELINE
 from molecule.model.responses.erasure import ExportedRecord, ExportPage
+from molecule.node.erasure.content.removal import is_documents
 from molecule.node.erasure.findings import NOT_OWNED, Finding, Kind, groups
-from molecule.node.erasure.search import Sources
+from molecule.node.erasure.search import Search
+from molecule.node.erasure.sources import Sources
+from molecule.node.erasure.subject import Subject
 from molecule.node.operation_handlers import Read
 
-_EXPORTED: Final = (Kind.EXECUTION, Kind.DEAD_LETTER, Kind.QUEUE_ITEM, Kind.TABLE_ROW)
+_READ_ON_DEMAND: Final = (Kind.EXECUTION, Kind.DEAD_LETTER)
 _SLOTS: Final = ("input", "result", "signal/", "sample/")
 _PART_SLOTS: Final = ("sample/",)
 """Checkpoints, and the input and result of a part, are left out because they can hold secrets."""
@@ -28,18 +31,20 @@ class Exporter:
         self._sources, self._read = sources, read
         self._dead_letters = sources.dead_letters()
 
-    async def page(self, environment: str, findings: list[Finding], cursor: str) -> ExportPage:
+    async def page(self, search: Search, findings: list[Finding], cursor: str) -> ExportPage:
         """Return the person's own records that follow `cursor`."""
         own, omitted = {}, []
+        environment = search.subject.environment
         for each in findings:
-            if each.kind in _EXPORTED and each.obstacle not in NOT_OWNED:
+            if (each.content or each.kind in _READ_ON_DEMAND) and each.obstacle not in NOT_OWNED:
                 own[f"{each.kind}/{each.id}"] = each
-            elif each.obstacle:
+            elif each.obstacle and each.kind is not Kind.TRACKED_KEY:
                 omitted.append(each)
-        page, size_bytes = ExportPage(items=[], omitted=groups(omitted), next=None), 0
+        not_searched, size_bytes = search.coverage.not_searched(), 0
+        page = ExportPage(items=[], omitted=groups(omitted), not_searched=not_searched, next=None)
         for position in sorted(position for position in own if position > cursor):
             finding = own[position]
-            data = await self._data(finding)
+            data = await self._data(finding, search)
             size_bytes += len(await asyncio.to_thread(lossless_json.dumps, data))
             if page["items"] and size_bytes > _PAGE_BYTES:
                 page["next"] = cursor
@@ -52,11 +57,18 @@ class Exporter:
             )
         return page
 
-    async def _data(self, finding: Finding) -> dict[str, Any]:
+    async def _data(self, finding: Finding, search: Search) -> dict[str, Any]:
         if finding.kind is Kind.EXECUTION:
             return await self._execution(finding.id)
         if finding.kind is Kind.DEAD_LETTER:
-            return await self._dead_letter(finding.id)
+            data = await self._dead_letter(finding.id)
+            if finding.execution not in search.known:
+                for documents in (data.get("document"), data.get("edited")):
+                    _drop_shared_properties(documents, search.subject)
+            return data
+        if "records" in finding.content:
+            encoded = await asyncio.to_thread(payload.encode_value, finding.content, in_order=True)
+            return dict(await asyncio.to_thread(lossless_json.loads_stored, encoded))
         return {**finding.content, "value": _parsed(finding.content["value"])}
 
     async def _execution(self, name: str) -> dict[str, Any]:
@@ -99,8 +111,21 @@ class Exporter:
         return await asyncio.to_thread(_parsed, content.decode(errors="replace"))
 
 
+def _drop_shared_properties(documents: Any, subject: Subject) -> None:
+    """Remove `$parent` and the execution's variables, unless they are the person's own."""
+    for document in documents if isinstance(documents, list) else ():
+        document["properties"] = {
+            name: value
+            for name, value in document["properties"].items()
+            if not name.startswith("$") or subject.owns(value)
+        }
+
+
 def _parsed(content: str) -> Any:
+    encoded = content.encode()
     try:
-        return lossless_json.loads_stored(content)
+        return lossless_json.loads_stored(
+            payload.without_types(encoded) if is_documents(encoded) else encoded
+        )
     except ValueError:
         return content

@@ -1,13 +1,14 @@
 """Represent the data that a search found, and summarize it for a report."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
 from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records import retention_policy
+from molecule.model.records import journal
 from molecule.model.responses.erasure import ErasureGroup
 from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c
@@ -20,6 +21,12 @@ class Kind(StrEnum):
 
     EXECUTION = auto()
     DEAD_LETTER = auto()
+    RECORD = auto()
+    """The person's part of an execution that stays."""
+    DEAD_LETTER_RECORD = auto()
+    TRACKED_KEY = auto()
+    DRAFT = auto()
+    WEBHOOK_CAPTURE = auto()
     QUEUE_ITEM = auto()
     TABLE_ROW = auto()
     COLLECTION_KEY = auto()
@@ -41,9 +48,23 @@ class Obstacle(StrEnum):
     EFFECTS_PENDING = auto()
     IN_USE = auto()
     PREVENTS_REPEAT = auto()
+    INSEPARABLE = auto()
+    RESUMABLE = auto()
+    PARTLY_SENT = auto()
+    HOLDS_KEY = auto()
+    IN_SOURCE = auto()
+    NOT_FINALIZED = auto()
 
 
-TEMPORARY: Final = (Obstacle.UNFINISHED, Obstacle.EFFECTS_PENDING, Obstacle.IN_USE)
+TEMPORARY: Final = (
+    Obstacle.UNFINISHED,
+    Obstacle.EFFECTS_PENDING,
+    Obstacle.IN_USE,
+    Obstacle.RESUMABLE,
+    Obstacle.PARTLY_SENT,
+    Obstacle.HOLDS_KEY,
+    Obstacle.NOT_FINALIZED,
+)
 NOT_OWNED: Final = (Obstacle.EXCLUDED, Obstacle.MENTION, Obstacle.RELATED, Obstacle.NOT_FOUND)
 
 _EXPLANATIONS: Final = {
@@ -68,6 +89,22 @@ _EXPLANATIONS: Final = {
         "keeps the process from handling its source again; remove the data at the source, and "
         "let the process run"
     ),
+    Obstacle.INSEPARABLE: (
+        "is in a file or document in which it cannot be told apart from other people's data; add "
+        "--include {location} to delete that data too, or --exclude {location}"
+    ),
+    Obstacle.RESUMABLE: (
+        "is in a failed execution that can still be resumed for other people; resume or retry it "
+        "first, or add --cancel to give up the resume"
+    ),
+    Obstacle.PARTLY_SENT: (
+        "is in a list that a block has partly processed; redrive or discard the dead letter first"
+    ),
+    Obstacle.HOLDS_KEY: (
+        "is the concurrency key that other people's dead letters hold; redrive or discard them"
+    ),
+    Obstacle.IN_SOURCE: "is in the files of a draft; edit or delete the draft",
+    Obstacle.NOT_FINALIZED: "is stored with other people's data; finalize the upgrade first",
 }
 
 
@@ -85,7 +122,14 @@ class Finding:
     family: str = ""
     """For a top-level execution, the origin that it shares with its retries."""
     content: Any = None
-    """The table row or queue item, for an export."""
+    """The table row, queue item or records, for an export."""
+    count: int = 1
+    uploads: Sequence[bytes] = ()
+    """The documents that must be stored before `command` refers to them."""
+    changes: Sequence[c.AccessChange] = ()
+    """The changes that erase a draft's samples or a capture, in place of `command`."""
+    quotes: frozenset[str] = frozenset()
+    """Values in a dead letter that its execution's timeline may quote."""
 
 
 def policy_obstacle(
@@ -100,26 +144,37 @@ def policy_obstacle(
     return Obstacle.LEGAL_HOLD if is_held else None
 
 
+def rewrite_obstacle(
+    state: ClusterState, subject: Subject, process: str, *, is_in_use: bool
+) -> Obstacle | None:
+    """Return the obstacle to removing records from data that stays."""
+    if obstacle := policy_obstacle(state, subject, process, process=process):
+        return obstacle
+    if state.rules_version < journal.RULES:
+        return Obstacle.NOT_FINALIZED
+    return Obstacle.IN_USE if is_in_use else None
+
+
 def groups(findings: Iterable[Finding]) -> list[ErasureGroup]:
     """Count the findings by kind, location and obstacle."""
-    grouped: dict[tuple[Kind, str, Obstacle | None], list[str]] = {}
+    grouped: dict[tuple[Kind, str, Obstacle | None], list[Finding]] = {}
     for each in sorted(findings, key=lambda each: (each.kind, each.location, each.id)):
-        grouped.setdefault((each.kind, each.location, each.obstacle), []).append(each.execution)
+        grouped.setdefault((each.kind, each.location, each.obstacle), []).append(each)
     return [
         ErasureGroup(
             kind=kind.value,
             location=location,
-            count=len(executions),
+            count=sum(each.count for each in group),
             reason=obstacle.value if obstacle else "",
             explanation=_EXPLANATIONS[obstacle].format(location=location) if obstacle else "",
-            executions=list(dict.fromkeys(filter(None, executions)))[:_EXAMPLES_MAX],
+            executions=list({one.execution: 0 for one in group if one.execution})[:_EXAMPLES_MAX],
         )
-        for (kind, location, obstacle), executions in grouped.items()
+        for (kind, location, obstacle), group in grouped.items()
     ]
 
 
 def count_text(findings: Iterable[Finding]) -> str:
     """Return a text such as `2 executions, 1 table row`."""
-    counts = Counter(each.kind.replace("_", " ") for each in findings)
+    counts = Counter(each.kind.replace("_", " ") for each in findings for _ in range(each.count))
     texts = (f"{count} {kind}{'s' * (count > 1)}" for kind, count in sorted(counts.items()))
     return ", ".join(texts) or "nothing"

@@ -14,11 +14,13 @@ from molecule.model.operations.executions import CANCEL_EXECUTION
 from molecule.model.responses.erasure import ErasureReport
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.record_store import RecordStore
+from molecule.node.erasure import coverage
 from molecule.node.erasure.eraser import Eraser, Result, is_due
 from molecule.node.erasure.export import Exporter
 from molecule.node.erasure.findings import NOT_OWNED, Finding, Kind, Obstacle, count_text, groups
 from molecule.node.erasure.records import ERASURES, IDS_MAX, Erasure
-from molecule.node.erasure.search import Search, Sources
+from molecule.node.erasure.search import Search
+from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject, key_digest
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.retention.policies import check_environment
@@ -56,21 +58,26 @@ class ErasureHandlers:
         else:
             name = await self._record(call, search, findings)
             try:
-                result = await self._eraser.erase(search, findings, cancel=cancel)
+                result = await self._eraser.erase(search, findings, call.actor, cancel=cancel)
             except MoleculeError as error:
                 raise OutcomeUnknown(
                     f"the erasure was interrupted; repeat it to finish ({error.message})"
                 ) from error
         kept = [*result.kept, *unknown]
+        not_searched = search.coverage.not_searched()
+        if gaps := sorted({each["location"] for each in not_searched if each["gap"]}):
+            notes.append(f"some executions of {', '.join(gaps)} were not searched")
+        is_gone = all(each.obstacle is Obstacle.EXCLUDED for each in kept)
         erased_text = f"{'would erase' if is_plan else 'erased'} {count_text(result.erased)}"
         return ErasureReport(
             environment=call.name,
             erasure=name,
             plan=is_plan,
-            complete=not is_plan and all(each.obstacle is Obstacle.EXCLUDED for each in kept),
+            complete=is_gone and not (is_plan or gaps),
             summary="; ".join([erased_text, *notes]),
             erased=groups(result.erased),
             kept=groups(kept),
+            not_searched=not_searched,
         )
 
     @handles_action(EXPORT_DATA)
@@ -80,7 +87,7 @@ class ErasureHandlers:
         findings = await search.run()
         findings += self._unknown(search, findings)
         exporter = Exporter(self._sources, call.read)
-        return await exporter.page(call.name, findings, call.arguments.get("cursor", ""))
+        return await exporter.page(search, findings, call.arguments.get("cursor", ""))
 
     def _new_search(self, call: _Call) -> Search:
         """Return a search that also covers what earlier erasures of the same key had to keep."""
@@ -92,11 +99,13 @@ class ErasureHandlers:
             raise InvalidInput("give a business key (key_name and key_value), executions, or both")
         include, exclude = tuple(arguments.get("include", ())), tuple(arguments.get("exclude", ()))
         subject = Subject(call.name, name, value, executions, include, exclude)
-        search, digest = Search(self._sources, subject), key_digest(call.name, name, value)
+        search = Search(self._sources, subject, scan_s=coverage.SCAN_S)
+        digest = key_digest(call.name, name, value)
         for earlier in self._records.all(ERASURES).values():
             if earlier.key_digest == digest:
                 search.known.update(earlier.executions)
                 search.related.update(earlier.related)
+                search.shared.update(earlier.shared)
         return search
 
     def _unknown(self, search: Search, findings: list[Finding]) -> list[Finding]:
@@ -113,7 +122,7 @@ class ErasureHandlers:
     async def _notes(self, search: Search, findings: list[Finding]) -> list[str]:
         """Return the reasons why a search may have found less than the caller expects."""
         subject, notes = search.subject, []
-        has_executions = any(each.family for each in findings)
+        has_executions = search.shared or any(each.family for each in findings)
         if not subject.key_name:
             notes.append("queues and tables are searched only by business key")
         elif not (has_executions or await self._sources.store.erasure.is_tracked(subject.key_name)):
@@ -136,7 +145,9 @@ class ErasureHandlers:
             key_name=subject.key_name,
             key_digest=digest if subject.key_value else "",
             executions=tuple(each.id for each in own[:IDS_MAX]),
-            related=tuple(sorted(search.related - search.known)[:IDS_MAX]),
+            related=tuple(sorted(search.related - search.known - search.shared)[:IDS_MAX]),
+            shared=tuple(sorted(search.shared)[:IDS_MAX]),
+            journal_digest=subject.digest.hex() if subject.key_value else "",
             # The name of a queue can be computed from the key.
             include=tuple(name for name in subject.include if not subject.is_mentioned(name)),
             exclude=subject.exclude,

@@ -24,6 +24,9 @@ class Erasure:
     include: tuple[str, ...] = ()
     exclude: tuple[str, ...] = ()
     cancel: bool = False
+    shared: tuple[str, ...] = ()
+    """The executions from which only the person's records are removed."""
+    journal_digest: str = ""
 
 
 ERASURES: Final = RecordKind("erasure", Erasure)

@@ -12,14 +12,19 @@ from typing import Final
 import structlog
 
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.rules.data import retention
 from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import MoleculeError
+from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.record_store import RecordStore
+from molecule.node.erasure import design_data
+from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.eraser import Eraser
 from molecule.node.erasure.findings import TEMPORARY
 from molecule.node.erasure.records import ERASURES, Erasure
-from molecule.node.erasure.search import Search, Sources
+from molecule.node.erasure.search import EXECUTIONS_MAX, Search
 from molecule.node.erasure.shared_data import paced
+from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject, key_digest, scalar_fields
 
 _log = structlog.get_logger()
@@ -74,7 +79,12 @@ class ErasureReplay:
         )
         for name, erasure in pending.items():
             search = self._searches[name]
-            result = await self._eraser.erase(search, await search.run(), cancel=erasure.cancel)
+            if not search.subject.key_value and search.index:
+                await self._prepare({name: erasure})  # A load may have stored its result by now.
+                search = self._searches[name]
+            result = await self._eraser.erase(
+                search, await search.run(), _LEADER, cancel=erasure.cancel
+            )
             counts = {"erased": len(result.erased), "kept": len(result.kept)}
             _log.info("erasure_repeated", erasure=name, **counts)
             if any(each.obstacle in TEMPORARY for each in result.kept):
@@ -95,17 +105,42 @@ class ErasureReplay:
                     if (digest := key_digest(environment, key_name, value)) in values:
                         values[digest] = value
         for name, each in erasures.items():
-            value = values[each.key_digest]
+            value = values[each.key_digest] or await self._value_in_records(each)
             subject = Subject(
                 each.environment,
-                each.key_name if value else "",
+                each.key_name if value or each.journal_digest else "",
                 value,
                 each.executions,
                 each.include,
                 each.exclude,
                 until_ms=each.at_ms,
+                journal_digest=bytes.fromhex(each.journal_digest),
             )
             self._searches[name] = Search(self._sources, subject)
+            self._searches[name].shared.update(each.shared)
+
+    async def _value_in_records(self, erasure: Erasure) -> str:
+        """Recover the value of a key that is stored only inside lists, files or drafts."""
+        if erasure.journal_digest:
+            async for content in self._contents(erasure):
+                if value := await asyncio.to_thread(_value_in, content, erasure):
+                    return value
+        return ""
+
+    async def _contents(self, erasure: Erasure) -> AsyncIterator[bytes]:
+        sources, digest = self._sources, bytes.fromhex(erasure.journal_digest)
+        store, state = sources.store, sources.state()
+        async for content in design_data.contents(sources, erasure.environment):
+            yield content
+        pairs = await store.records.executions_with_key(digest, limit=EXECUTIONS_MAX)
+        for name in dict.fromkeys((*erasure.executions, *erasure.shared, *dict(pairs))):
+            slots = [(name, slot) for slot in await store.erasure.slots(name)]
+            for row in (await store.payloads(slots)).values():
+                yield row.inline or b""
+            live = state.executions.get(ExecutionId(name))
+            holder = live.input if live else retention.find(state, ExecutionId(name))
+            for part in holder.digests if holder else ():
+                yield await sources.payloads.get(part)
 
     async def _candidates(self, environment: str, key_name: str) -> AsyncIterator[Iterable[str]]:
         """Yield every stored string that could be the value of a business key."""
@@ -124,6 +159,13 @@ class ErasureReplay:
         keys = await store.erasure.dead_letters_with(environment, "")
         async for letter in self._sources.dead_letters().stored_in(keys):
             yield await asyncio.to_thread(_scalars, await self._sources.letter_content(letter))
+
+
+def _value_in(content: bytes, erasure: Erasure) -> str:
+    for value in set(plain_text.possible_keys(content)):
+        if key_digest(erasure.environment, erasure.key_name, value) == erasure.key_digest:
+            return value
+    return ""
 
 
 def _scalars(content: str) -> list[str]:

@@ -1,182 +1,210 @@
-"""Find a person's executions with their retries, children and dead letters.
+"""Find a person's data: executions that are theirs as a whole, and their records in all else.
 
 Invariant: the executions that share an origin are all erasable, or none is. A retry's history is
 the evidence that stops an earlier attempt from being resumed, which would repeat its effects.
 """
 
-import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from dataclasses import dataclass
-from typing import Final, NamedTuple
-
-import orjson
+from collections.abc import AsyncIterator, Iterable
+from typing import Final
 
 from molecule.cluster.handlers.data import erasure_commands
-from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, LetterId
-from molecule.node.documents.dead_letter_reader import DeadLetterReader
-from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.erasure import shared_data
+from molecule.node.erasure import coverage, design_data, shared_data
+from molecule.node.erasure.dead_letters import DeadLetterSearch
+from molecule.node.erasure.execution_payloads import INPUT
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
+from molecule.node.erasure.lineage import Lineage, Member
 from molecule.node.erasure.shared_data import paced
-from molecule.node.erasure.subject import Match, Subject
-from molecule.storage.erasure_queries import dispatcher_of, predecessors
-from molecule.storage.row_types import DeadLetterRow
-from molecule.storage.state_store import StateStore
+from molecule.node.erasure.shared_executions import Family, SharedExecutions
+from molecule.node.erasure.sources import Sources
+from molecule.node.erasure.subject import Subject
 from molecule.wire.v1 import commands_pb2 as c
 
 EXECUTIONS_MAX: Final = 20_000
 
 
-@dataclass(frozen=True, slots=True)
-class Sources:
-    """The data of this node that a search reads."""
-
-    state: Callable[[], ClusterState]
-    store: StateStore
-    payloads: PayloadStore
-    until_flushed: Callable[[], Awaitable[None]]
-
-    def dead_letters(self) -> DeadLetterReader:
-        """Return a new reader of dead letters."""
-        return DeadLetterReader(self.state, self.store, self.payloads)
-
-    async def letter_content(self, row: DeadLetterRow) -> str:
-        """Return the encoded document of a dead letter, or an empty string if it has none."""
-        if row.inline is None and not row.digest:
-            return ""
-        return (await self.payloads.read_row(row)).decode(errors="replace")
-
-
-class _Member(NamedTuple):
-    """A top-level execution."""
-
-    id: str
-    process: str
-    origin: str
-    dispatcher: str
-    accepted_at_ms: int
-
-
 class Search:
     """The search for one subject. It remembers executions, whose links an erasure may remove."""
 
-    def __init__(self, sources: Sources, subject: Subject) -> None:
+    def __init__(self, sources: Sources, subject: Subject, *, scan_s: float | None = None) -> None:
         self.subject = subject
-        self.known = {part_ids.parent_of(name) or name for name in subject.executions}
+        self._requested = {part_ids.parent_of(name) or name for name in subject.executions}
+        self.known = set(self._requested)
         """The ids of the person's top-level executions, including those that are gone."""
+        self.shared: set[str] = set()
+        """The ids of the executions that have or had the person's records among other data."""
         self.related: set[str] = set()
         """The ids of other executions that handled the person's data."""
+        self.coverage = coverage.Coverage(sources, subject, scan_s)
         self.index = 0
         """The log index that the last run reflects."""
         self._sources, self._queries = sources, sources.store.erasure
-        self._unindexed: defaultdict[str, set[str]] = defaultdict(set)
-        """The successors of each execution that the store's index does not list."""
-        self._has_read_unlinked = False
+        self._lineage = Lineage(sources, subject.environment)
+        self._letters = DeadLetterSearch(sources, subject)
+        self._contents = SharedExecutions(sources, subject)
+        self._has_key = bool(subject.key_value or subject.journal_digest)
+        self._keyed: set[str] = set()
+        """The executions whose first document has the key."""
+        self._families: dict[str, Family] = {}
+        """By origin, the executions that this run searches by record."""
+        self._searched_again: set[str] = set()
+        self._examined: set[str] = set()
 
     async def run(self) -> list[Finding]:
         """Return all data of the subject that is stored now."""
+        is_first, self._keyed, self._families, self._examined = not self.index, set(), {}, set()
         # An execution that finishes during the first scan is in the history after the flush.
-        await self._scan_unfinished()
+        unfinished = await self._scan_unfinished()
         self.index = self._sources.state().index
         await self._sources.until_flushed()
-        await self._add_finished()
+        if is_first:
+            await self._lineage.read_unlinked()
+        indexed = await self._indexed() if self._has_key else set()
+        for name in sorted(indexed | self.shared):
+            await self._examine(name)
         members = await self._members()
+        if self.subject.key_value and is_first:
+            async for name in self.coverage.unindexed(unfinished):
+                await self._examine_other(name)
+        for name in sorted(self._searched_again | self.related):
+            await self._examine_other(name)
+        records = await self._records() if self._has_key else []
+        if self.known - {member.id for member in members}:
+            members = await self._members()
         executions = [each async for each in self._executions(members)]
-        obstacles = {each.id: each.obstacle for each in executions}
-        return [
-            *executions,
-            *[each async for each in self._own_dead_letters(obstacles)],
-            *[each async for each in self._other_dead_letters()],
-            *[each async for each in self._related()],
-            *await shared_data.search(self._sources.state(), self.subject, self._sources.payloads),
-        ]
+        blocked = {each.id for each in executions if each.obstacle}
+        findings = [*executions, *(each for each in records if each.execution not in self.known)]
+        for name in sorted(self.known):
+            letters = self._letters.of_execution(name, is_in_use=name in blocked)
+            findings += [each async for each in letters]
+        findings += [each async for each in self._related()]
+        if self.subject.key_value:
+            findings += await shared_data.search(self._sources, self.subject)
+            findings += [each async for each in design_data.search(self._sources, self.subject)]
+        if is_first:
+            self._note_binary_content()
+        return findings
 
-    async def _scan_unfinished(self) -> None:
-        subject = self.subject
+    async def _scan_unfinished(self) -> list[str]:
+        subject, names = self.subject, list[str]()
         async for each in paced(self._sources.state().executions.values()):
             if each.environment != subject.environment:
                 continue
-            self._link(each.id, each.origin, each.actor)
+            self._lineage.link(each.id, each.origin, each.actor)
             name = part_ids.parent_of(each.id) or each.id
             if each.accepted_at_ms > subject.until_ms:
                 continue
-            if (subject.key_name, subject.key_value) in each.track:
-                self.known.add(name)
-            elif subject.is_distinctive and subject.is_mentioned(
-                each.idempotency_key, each.concurrency_key
-            ):
+            names.append(each.id)
+            if (subject.key_name, subject.key_value) in each.track and subject.key_value:
+                self._keyed.add(name)
+            elif subject.is_quoted(each.idempotency_key, each.concurrency_key):
                 self.related.add(name)
+        return names
 
-    def _link(self, execution: str, origin: str, actor: str) -> None:
-        for name in predecessors(execution, origin, actor):
-            self._unindexed[name].add(execution)
-
-    async def _add_finished(self) -> None:
-        subject, state = self.subject, self._sources.state()
-        # An upgrade may have skipped the rules version that introduced the links.
-        linking = [rules for rules in state.upgrades if rules >= retention_policy.RULES]
-        upgrade = state.upgrades[min(linking)] if linking else None
-        if upgrade is not None and not self._has_read_unlinked:
-            rows = await self._queries.unlinked_successors(subject.environment, upgrade.at_ms)
-            async for row in paced(rows):
-                self._link(*row)
-            self._has_read_unlinked = True
-        if not subject.key_value:
-            return
-        tracked = await self._queries.with_key(
-            subject.environment, subject.key_name, subject.key_value, limit=EXECUTIONS_MAX + 1
-        )
-        if len(tracked) > EXECUTIONS_MAX:
+    async def _indexed(self) -> set[str]:
+        """Return the executions that have the key in the history or in a record journal."""
+        subject, state, limit = self.subject, self._sources.state(), EXECUTIONS_MAX + 1
+        if subject.key_value:
+            key = (subject.environment, subject.key_name, subject.key_value)
+            self._keyed.update(await self._queries.with_key(*key, limit=limit))
+        pairs = await self._sources.store.records.executions_with_key(subject.digest, limit=limit)
+        if max(len(self._keyed), len(pairs)) > EXECUTIONS_MAX:
             raise InvalidInput(
                 f"more than {EXECUTIONS_MAX:,} executions have this value of {subject.key_name}; "
                 "use a key that identifies one person, or set a retention policy"
             )
-        for name in set(tracked) - self.known:
-            if (member := await self._member(name)) and member.accepted_at_ms <= subject.until_ms:
-                self.known.add(name)
         async for ended in paced(state.ended.values() if subject.is_distinctive else ()):
             if subject.key_value in ended.idempotency_key and not ended.is_erased:
                 is_local = ended.environment == subject.environment
                 if is_local and subject.is_mentioned(ended.idempotency_key):
                     self.related.add(part_ids.parent_of(ended.id) or ended.id)
+        return self._keyed.union(name for name, _ in pairs)
 
-    async def _member(self, name: str) -> _Member | None:
-        """Return an execution of the subject's environment, if anything of it is stored."""
-        state = self._sources.state()
-        if live := state.executions.get(ExecutionId(name)):
-            environment, parent = live.environment, dispatcher_of(live.actor)
-            member = _Member(name, live.process, live.origin or name, parent, live.accepted_at_ms)
-        elif row := await self._sources.store.history_one(name):
-            environment, view = row.environment, orjson.loads(row.body)
-            origin, parent = view.get("origin") or name, dispatcher_of(view.get("actor", ""))
-            member = _Member(name, row.process, origin, parent, row.submitted_at_ms)
-        elif (ended := state.ended.get(ExecutionId(name))) and not ended.is_erased:
-            environment, member = ended.environment, _Member(name, ended.process, name, "", 0)
-        else:
-            return None
-        return member if environment == self.subject.environment else None
+    async def _examine_other(self, name: str) -> None:
+        if self._has_key and (name := part_ids.parent_of(name) or name) not in self.known:
+            await self._examine(name)
 
-    async def _members(self) -> list[_Member]:
+    async def _examine(self, name: str) -> None:
+        """Decide whether an execution's family is the person's, or is searched by record."""
+        member = None if name in self._examined else await self._lineage.member(name)
+        if member is None or member.accepted_at_ms > self.subject.until_ms:
+            return
+        members = await self._lineage.family(member)
+        self._examined.update(members)
+        if not self._requested.isdisjoint(members):
+            self.shared.difference_update(members)
+            return
+        family = await self._contents.read(members, self._keyed)
+        if await self._is_own(family, member.origin):
+            self.known.update(members)
+            self.shared.difference_update(members)
+            return
+        self._families[member.origin] = family
+        if family.has_records or not self._keyed.isdisjoint(members):
+            self.known.difference_update(members)
+            self.shared.update(members)
+
+    async def _is_own(self, family: Family, origin: str) -> bool:
+        members, first = family.members, family.rewrites.get(origin)
+        # A redrive has the keys of its origin, whichever document it carries.
+        is_keyed = any(
+            one.id in self._keyed and (one.id == origin or not one.begins_at)
+            for one in members.values()
+        )
+        if not (is_keyed or (first and first.is_all_own)) or family.has_others():
+            return False
+        has_input = bool(family.ids or (first and INPUT in first.removals))
+        others = [await self._letters.name_others(name, has_input=has_input) for name in members]
+        return not any(others)
+
+    async def _records(self) -> list[Finding]:
+        """Find the person in the dead letters and executions that are not theirs as a whole."""
+        families, state = self._families.values(), self._sources.state()
+        ids = {name: each.ids for family in families for name, each in family.rewrites.items()}
+        findings = [each async for each in self._letters.by_record(ids, self.known)]
+        letters: defaultdict[str, list[Finding]] = defaultdict(list)
+        async for each in paced(findings):
+            letters[each.execution].append(each)
+            if each.kind is Kind.DEAD_LETTER and each.obstacle is not Obstacle.MENTION:
+                record = state.letters.get(LetterId(each.id))
+                for name in filter(None, (each.execution, record.execution if record else "")):
+                    self.related.add(name)
+                    await self._examine_other(name)
+        for family in families:
+            own = (each for name in family.members for each in letters[name])
+            if found := await self._contents.findings(family, own):
+                self._searched_again.add(found[0].execution)
+                findings += found
+        return findings
+
+    def _note_binary_content(self) -> None:
+        for family in self._families.values():
+            for name in (family.members.keys() & family.rewrites.keys()) - self.known:
+                rewrite = family.rewrites[name]
+                has_binary = any(each.has_binary for each in rewrite.removals.values())
+                if has_binary and not rewrite.ids.is_indexed:
+                    self.coverage.gaps[coverage.BINARY, family.members[name].process] += 1
+
+    async def _members(self) -> list[Member]:
         """Return the known executions with their origins and successors, which become known."""
         members, pending = [], sorted(self.known)
         while pending:
             name = pending.pop()
-            linked = {*self._unindexed.get(name, ()), *await self._queries.successors(name)}
-            if member := await self._member(name):
+            linked = await self._lineage.successors(name)
+            if member := await self._lineage.member(name):
                 members.append(member)
                 linked.add(member.origin)
                 if member.dispatcher:
                     self.related.add(part_ids.parent_of(member.dispatcher) or member.dispatcher)
+            linked -= self.shared
             pending += linked - self.known
             self.known |= linked
         return members
 
-    async def _executions(self, members: Iterable[_Member]) -> AsyncIterator[Finding]:
+    async def _executions(self, members: Iterable[Member]) -> AsyncIterator[Finding]:
         obstacles = {member: self._obstacle(member) async for member in paced(members)}
         blocked = {member.origin for member, obstacle in obstacles.items() if obstacle}
         for member, own_obstacle in obstacles.items():
@@ -190,7 +218,7 @@ class Search:
                     Kind.EXECUTION, name, member.process, obstacle, command, member.id, family
                 )
 
-    def _obstacle(self, member: _Member) -> Obstacle | None:
+    def _obstacle(self, member: Member) -> Obstacle | None:
         state = self._sources.state()
         if obstacle := policy_obstacle(state, self.subject, member.process, process=member.process):
             return obstacle
@@ -202,55 +230,9 @@ class Search:
             return Obstacle.IN_USE
         return None
 
-    async def _own_dead_letters(
-        self, obstacles: dict[str, Obstacle | None]
-    ) -> AsyncIterator[Finding]:
-        for name in sorted(self.known):
-            keys = await self._queries.dead_letters_of(name)
-            async for row in self._sources.dead_letters().stored_in(keys):
-                if row.environment == self.subject.environment:
-                    is_in_use = obstacles.get(name) is not None
-                    letter, process = f"{row.log_index}.{row.position}", row.process
-                    yield self._dead_letter(letter, process, name, Match.OWN, is_in_use=is_in_use)
-
-    async def _other_dead_letters(self) -> AsyncIterator[Finding]:
-        """Find the person's documents among the dead letters of batches and of triggers."""
-        subject, state = self.subject, self._sources.state()
-        if not subject.key_value:
-            return
-        keys = await self._queries.dead_letters_with(subject.environment, subject.key_value)
-        async for row in self._sources.dead_letters().stored_in(keys):
-            if row.execution in self.known or row.at_ms > subject.until_ms:
-                continue
-            content = await self._sources.letter_content(row)
-            texts = (row.document, row.error, row.execution)
-            if row.inline is not None and not subject.is_mentioned(content, *texts):
-                continue
-            match = await asyncio.to_thread(subject.match, row.process, content, texts)
-            if match is Match.NONE:
-                continue
-            letter = LetterId(f"{row.log_index}.{row.position}")
-            # A trigger's dead letter names its source, such as a file, instead of an execution.
-            execution = "" if "/" in row.execution else row.execution
-            if match is Match.OWN:
-                redrive = state.letters[letter].execution if letter in state.letters else ""
-                self.related.update(filter(None, (execution, redrive)))
-            is_in_use = execution in state.executions
-            yield self._dead_letter(letter, row.process, execution, match, is_in_use=is_in_use)
-
-    def _dead_letter(
-        self, name: str, process: str, execution: str, match: Match, *, is_in_use: bool
-    ) -> Finding:
-        state = self._sources.state()
-        obstacle = policy_obstacle(state, self.subject, process, process=process, match=match)
-        obstacle = obstacle or (Obstacle.IN_USE if is_in_use else None)
-        letter = c.LetterRef(id=name, execution=execution)
-        command = c.EraseData(letters=[letter], processes=[process])
-        return Finding(Kind.DEAD_LETTER, name, process, obstacle, command, execution)
-
     async def _related(self) -> AsyncIterator[Finding]:
-        for name in sorted(self.related - self.known):
-            if member := await self._member(name):
+        for name in sorted(self.related - self.known - self.shared):
+            if member := await self._lineage.member(name):
                 is_excluded = member.process in self.subject.exclude
                 obstacle = Obstacle.EXCLUDED if is_excluded else Obstacle.RELATED
                 yield Finding(Kind.EXECUTION, name, member.process, obstacle, execution=name)

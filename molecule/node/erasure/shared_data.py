@@ -7,8 +7,8 @@ from typing import Final, TypeVar
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
-from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
+from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -24,15 +24,14 @@ async def paced(values: Iterable[_T]) -> AsyncIterator[_T]:
         yield value
 
 
-async def search(state: ClusterState, subject: Subject, payloads: PayloadStore) -> list[Finding]:
+async def search(sources: Sources, subject: Subject) -> list[Finding]:
     """Return the shared data that contains the subject's business key."""
-    if not subject.key_value:
-        return []
+    state = sources.state()
     return [
         *[each async for each in _table_rows(state, subject)],
-        *[each async for each in _queue_items(state, subject)],
+        *[each async for each in _queue_items(sources, subject)],
         *[each async for each in _collection_keys(state, subject)],
-        *[each async for each in _baselines(state, subject, payloads)],
+        *[each async for each in _baselines(sources, subject)],
         *(_cluster_records(state, subject) if subject.is_distinctive else ()),
     ]
 
@@ -62,7 +61,8 @@ def _queue_location(state: ClusterState, name: QueueName) -> str:
     return collection.process if collection else name.queue
 
 
-async def _queue_items(state: ClusterState, subject: Subject) -> AsyncIterator[Finding]:
+async def _queue_items(sources: Sources, subject: Subject) -> AsyncIterator[Finding]:
+    state = sources.state()
     for name, queue in list(state.item_queues.items()):
         if name.environment != subject.environment:
             continue
@@ -70,6 +70,8 @@ async def _queue_items(state: ClusterState, subject: Subject) -> AsyncIterator[F
         queue_key = collection.key.strip('"') if collection else name.queue
         async for item in paced(queue.items.values()):
             match = subject.match(location, item.value, (item.key, queue_key))
+            if match is Match.NONE and await sources.mention(subject, item.digests):
+                match = Match.OWN if location in subject.include else Match.MENTION
             if match is Match.NONE or item.put_at_ms > subject.until_ms:
                 continue
             obstacle = policy_obstacle(state, subject, location, process="", match=match)
@@ -101,17 +103,12 @@ async def _collection_keys(state: ClusterState, subject: Subject) -> AsyncIterat
             )
 
 
-async def _baselines(
-    state: ClusterState, subject: Subject, payloads: PayloadStore
-) -> AsyncIterator[Finding]:
-    for (environment, process, step), baseline in list(state.baselines.items()):
+async def _baselines(sources: Sources, subject: Subject) -> AsyncIterator[Finding]:
+    for (environment, process, step), baseline in list(sources.state().baselines.items()):
         is_searched = environment == subject.environment and process not in subject.exclude
-        for digest in baseline.digests if is_searched else ():
-            text = await asyncio.to_thread((await payloads.get(digest)).decode, errors="replace")
-            if await asyncio.to_thread(subject.is_mentioned, text):
-                name = f"{process}/{step}"
-                yield Finding(Kind.DIFF_BASELINE, name, process, Obstacle.PREVENTS_REPEAT)
-                break
+        if is_searched and await sources.mention(subject, baseline.digests):
+            name = f"{process}/{step}"
+            yield Finding(Kind.DIFF_BASELINE, name, process, Obstacle.PREVENTS_REPEAT)
 
 
 def _cluster_records(state: ClusterState, subject: Subject) -> Iterator[Finding]:

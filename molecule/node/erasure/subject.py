@@ -11,7 +11,9 @@ from typing import Any, Final
 import orjson
 
 from molecule.model.encoding import lossless_json
+from molecule.model.records import journal
 
+ERASED: Final = "(erased)"
 _DISTINCTIVE_LENGTH: Final = 6
 
 
@@ -36,11 +38,18 @@ class Subject:
     exclude: tuple[str, ...] = ()
     until_ms: int = 2**62
     """Data that arrived after this time is left alone."""
+    journal_digest: bytes = b""
+    """Stands in for a value that could not be recovered after a restore."""
+
+    @cached_property
+    def digest(self) -> bytes:
+        """The key as record journals store it."""
+        return self.journal_digest or journal.key_digest(self.key_name, self.key_value)
 
     @property
     def is_distinctive(self) -> bool:
         """Whether the value is unlikely to also be an order number, a quantity or a code."""
-        return len(self.key_value) >= _DISTINCTIVE_LENGTH and not self.key_value.isdecimal()
+        return is_distinctive(self.key_value)
 
     @cached_property
     def _escaped(self) -> str:
@@ -58,6 +67,30 @@ class Subject:
             for text in texts
         )
 
+    def is_quoted(self, *texts: str) -> bool:
+        """Return whether a text has the value, and that is unlikely to be a coincidence."""
+        return self.is_distinctive and self.is_mentioned(*texts)
+
+    def is_field_of(self, record: Any) -> bool:
+        """Return whether any field of an object or a row has exactly the value."""
+        if not (self.key_value and isinstance(record, dict | list)):
+            return False
+        return self.key_value in map(_text, record.values() if isinstance(record, dict) else record)
+
+    def owners(self, value: Any) -> set[str]:
+        """Return the values of the outermost key fields, and "" for a list item that lacks one."""
+        if isinstance(value, dict):
+            if owner := _text(value.get(self.key_name)):
+                return {owner}
+            nested = (each for each in value.values() if isinstance(each, dict | list))
+            return set().union(*map(self.owners, nested))
+        items = list(map(self.owners, value)) if isinstance(value, list) else []
+        return set().union(*(each or {""} for each in items)) if any(items) else set()
+
+    def owns(self, value: Any) -> bool:
+        """Return whether the key fields of a value name this person and no other."""
+        return self.owners(value) == {self.key_value}
+
     def match(self, location: str, content: str, keys: Iterable[str] = ()) -> Match:
         """Classify a JSON value that is stored under `keys` in a table, queue or process."""
         keys = tuple(keys)
@@ -68,6 +101,15 @@ class Subject:
         owners = {text for name, text in scalar_fields(content) if name == self.key_name}
         is_keyed = self.is_distinctive and self.key_value in keys
         return Match.OWN if is_keyed or owners == {self.key_value} else Match.MENTION
+
+
+def is_distinctive(value: str) -> bool:
+    """Return whether a value is unlikely to also be an order number, a quantity or a code."""
+    return len(value) >= _DISTINCTIVE_LENGTH and not value.isdecimal()
+
+
+def _text(value: Any) -> str:
+    return "" if value is None or isinstance(value, dict | list | bytes) else str(value)
 
 
 def key_digest(environment: str, name: str, value: str) -> str:

@@ -16,6 +16,7 @@ from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
 from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.node.backup.ledger import ERASURE_KIND
 from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
@@ -80,6 +81,7 @@ def run_message(
         cancelled=execution.is_cancelled,
         credentials_version=state.credentials_version,
         trace=execution.trace,
+        erasure_serial=erasure_serial(state),
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
         batches=state.rules_version >= _BATCH_RULES,
         rules=state.rules_version,
@@ -243,3 +245,11 @@ def trigger_messages(
                     environment=trigger.environment, process=trigger.process, token=trigger.token
                 )
             )
+
+
+def erasure_serial(state: ClusterState) -> int:
+    """Return a number that changes with each erasure, or 0 if the cluster remembers none."""
+    if not state.access.kinds.get(ERASURE_KIND):
+        return 0
+    # Each replica counts for itself, so the number also changes with the leader.
+    return hash((state.epoch, state.access.serials.get(ERASURE_KIND, 0)))

@@ -1,6 +1,7 @@
 """Convert the changes made by a log entry into rows for the state store."""
 
 from base64 import b64encode
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 import orjson
@@ -29,6 +30,7 @@ def entry_batch(changes: cluster.Changes, *, rules_version: int) -> storage.Batc
         dead_letters=tuple(map(_dead_letter_row, changes.dead_letters)),
         letters_gone=tuple(changes.purged_dead_letters),
         erased=changes.erased_executions,
+        rewritten=tuple(_rewritten_rows(changes.rewrites)) if changes.rewrites else (),
         audit_records=tuple(changes.audit_records),
         journal=changes.journal,
         journal_edits=changes.journal_edits,
@@ -95,6 +97,37 @@ def _dead_letter_row(row: cluster.DeadLetterRow) -> storage.DeadLetterRow:
         digest=digest,
         size_bytes=size,
     )
+
+
+def _rewritten_rows(commands: Iterable[c.EraseData]) -> Iterator[storage.RewrittenRow]:
+    for command in commands:
+        for execution in command.rewritten_executions:
+            yield from _execution_rows(execution, command.environment)
+        for letter in command.rewritten_letters:
+            content = letter.content
+            yield storage.DeadLetterRow(
+                *(letter.index, letter.number, letter.at_ms),
+                *(letter.process, command.environment, letter.execution, content.document),
+                dead_letter_origin.encode_origin(content.stood_at, content.step),
+                *(content.error_class, content.error_code, content.error),
+                *_payload_columns(content.payload),
+            )
+
+
+def _execution_rows(new: c.RewrittenExecution, environment: str) -> Iterator[storage.RewrittenRow]:
+    name, history = new.execution, new.history
+    for slot in new.slots:
+        if slot.HasField("payload"):
+            yield storage.PayloadRow(name, slot.name, *_payload_columns(slot.payload))
+    for fact in new.facts:
+        yield storage.FactRow(name, fact.index, fact.number, fact.name, fact.text)
+    if history.view:
+        yield storage.HistoryRow(
+            *(name, history.process, environment, history.state),
+            *(history.accepted_at_ms, history.ended_at_ms, history.index),
+            tuple(zip(history.track_names, history.track_values, strict=True)),
+            history.view,
+        )
 
 
 def _payload_columns(payload: c.Payload | None) -> tuple[bytes | None, str | None, int]:

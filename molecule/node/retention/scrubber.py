@@ -18,7 +18,7 @@ from typing import Final
 import structlog
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules.data import retention
+from molecule.cluster.rules.data import record_removal, retention
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import NodeConfig
 from molecule.model.errors import MoleculeError, StorageFull, Unavailable
@@ -99,7 +99,8 @@ class Scrubber:
                 for owner, slot, payload in result.changes.payloads
                 if slot == "input" and payload is not None and payload.HasField("stored")
             )
-            self.documents.note_references(result.changes.documents, accepted)
+            erasures = map(record_removal.upload_name, result.changes.rewrites)
+            self.documents.note_references(result.changes.documents, (*accepted, *erasures))
             if self._used_meanwhile is not None:
                 counts = result.changes.documents
                 self._used_meanwhile.update(digest for digest in counts if counts[digest])

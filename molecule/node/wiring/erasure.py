@@ -8,7 +8,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.erasure.eraser import Eraser
 from molecule.node.erasure.handlers import ErasureHandlers
 from molecule.node.erasure.replay import ErasureReplay
-from molecule.node.erasure.search import Sources
+from molecule.node.erasure.sources import Sources
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.retention.policies import RetentionPolicies

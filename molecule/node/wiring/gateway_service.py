@@ -48,7 +48,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.documents.replica_locator import ReplicaLocator
-from molecule.node.erasure.search import Sources
+from molecule.node.erasure.sources import Sources
 from molecule.node.hybrid.deployment.actions import attached_sites
 from molecule.node.hybrid.deployment.plan_checks import PlanChecks
 from molecule.node.hybrid.deployment.site_placement import SitePlacement
@@ -370,7 +370,7 @@ def _build_actions(
 def _build_erasure(deps: GatewayDependencies) -> ErasureComponents:
     return ErasureComponents(
         deps.config,
-        Sources(deps.state, deps.store, deps.payloads, deps.replica.until_flushed),
+        Sources(deps.state, deps.store, deps.payloads, deps.replica.until_flushed, deps.records),
         records=deps.records,
         forwarder=deps.forwarder,
         barrier=_build_barrier(deps),

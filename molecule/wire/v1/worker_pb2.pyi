@@ -1230,6 +1230,7 @@ class RunExecution(_message.Message):
     MAY_REPEAT_FIELD_NUMBER: _builtins.int
     BATCHES_FIELD_NUMBER: _builtins.int
     RULES_FIELD_NUMBER: _builtins.int
+    ERASURE_SERIAL_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     attempt: _builtins.int
@@ -1271,6 +1272,8 @@ class RunExecution(_message.Message):
     """All nodes can resume from a checkpoint that refers to batches."""
     rules: _builtins.int
     """The cluster's active rules version; 0 from a leader before version 9."""
+    erasure_serial: _builtins.int
+    """Changes with each erasure; the worker then empties its caches."""
     @_builtins.property
     def input_ref(self) -> _commands_pb2.Payload: ...
     @_builtins.property
@@ -1313,10 +1316,11 @@ class RunExecution(_message.Message):
         may_repeat: _builtins.bool = ...,
         batches: _builtins.bool = ...,
         rules: _builtins.int = ...,
+        erasure_serial: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "process", b"process", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "process", b"process", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

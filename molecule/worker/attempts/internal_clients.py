@@ -36,6 +36,7 @@ class InternalClients:
             environment=order.environment,
             rules=order.rules,
         )
+        caches.forget_erased(order.erasure_serial)
         self._cache = caches.for_environment(order.environment)
 
     def new_uploader(self) -> ChunkUploader:

@@ -1,7 +1,7 @@
 """The in-memory store behind the `cache.*` steps, keyed by environment, cache name and key.
 
 The cache is best effort. It is not shared between workers, and entries are lost on eviction, on
-expiry, or when the worker exits.
+expiry, after an erasure, or when the worker exits.
 
 Invariant: the cache never exceeds its size limits.
 """
@@ -32,6 +32,13 @@ class Caches:
         self._now_s = now_s
         self._entries: OrderedDict[_Key, _Entry] = OrderedDict()
         self._bytes = 0
+        self._erasure_serial = 0
+
+    def forget_erased(self, erasure_serial: int) -> None:
+        """Empty all caches if there was an erasure. Workers do not learn whom it concerned."""
+        if erasure_serial not in (0, self._erasure_serial):
+            self._entries.clear()
+            self._bytes, self._erasure_serial = 0, erasure_serial
 
     def for_environment(self, environment: str) -> "EnvironmentCache":
         """Return the view of the caches that executions of `environment` use."""

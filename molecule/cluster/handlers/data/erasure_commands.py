@@ -12,7 +12,13 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.lifecycle import dedup_window, transitions
-from molecule.cluster.rules.data import item_queues, key_claims, key_table_changes, retention
+from molecule.cluster.rules.data import (
+    item_queues,
+    key_claims,
+    key_table_changes,
+    record_removal,
+    retention,
+)
 from molecule.cluster.rules.executions import child_executions, dead_letter_resolution
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
@@ -44,6 +50,10 @@ def erase_data(state: ClusterState, command: wire.EraseData, changes: Changes) -
         if execution.progress is not None:
             execution.progress.claims.clear()
         transitions.end(state, execution, ExecutionState.CANCELLED, changes, reason="cancelled")
+    record_removal.apply(state, command, changes)
+    for rewritten in command.rewritten_executions:
+        if rewritten.erases_idempotency_key:
+            dedup_window.erase_key(state, ExecutionId(rewritten.execution), changes)
     for batch in command.batches:
         dead_letter_resolution.rewrite_batch(state, batch, changes)
     for letter in command.letters:
@@ -93,12 +103,16 @@ def _validate(state: ClusterState, command: wire.EraseData) -> Rejected | None:
         return Rejected("invalid", {"field": "executions"})
     if not all(dead_letter_resolution.is_id(letter.id) for letter in command.letters):
         return Rejected("invalid", {"field": "letters"})
+    if not all(map(record_removal.is_valid, command.rewritten_executions)):
+        return Rejected("invalid", {"field": "rewritten_executions"})
     items = (
         item_queues.find(state, QueueName(command.environment, item.queue), item.serial)
         for item in command.items
     )
     if (
         any(is_in_use(state, name) for name in command.executions)
+        or any(is_in_use(state, each.execution) for each in command.rewritten_executions)
+        or record_removal.is_outdated(state, command)
         or any(letter.execution in state.executions for letter in command.letters)
         # A repeated command must not count a dead letter twice against its concurrency key.
         or any(letter.seen_index < state.letters_purged_index for letter in command.letters)

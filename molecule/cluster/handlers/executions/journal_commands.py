@@ -1,11 +1,10 @@
-"""Handle the commands that change a record journal outside a checkpoint."""
+"""Handle the command that extends a record journal outside a checkpoint."""
 
 from molecule.cluster.rules.executions import fencing, record_journals
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.runtime.journal_rows import JournalEdit
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -21,13 +20,4 @@ def stage(state: ClusterState, command: wire.StageJournal, changes: Changes) -> 
     record_journals.store(
         state, execution, command.parts, changes, sequence=command.sequence, is_staged=True
     )
-    return Applied()
-
-
-def replace_part(
-    _state: ClusterState, command: wire.ReplaceJournalPart, changes: Changes
-) -> Outcome:
-    """Replace the content of a part. A part that has been purged stays purged."""
-    edit = JournalEdit(command.execution, command.commit, command.number, command.content)
-    changes.journal_edits.append(edit)
     return Applied()

@@ -7,7 +7,8 @@ Invariant: only finished executions are tracked, in completion order.
 """
 
 from collections import OrderedDict
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
+from dataclasses import replace
 from itertools import islice
 from typing import Final
 
@@ -20,7 +21,7 @@ from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.retained_documents import RetainedExecution
 from molecule.cluster.state.records.retention_policy import Cutoffs
 from molecule.cluster.state.replicated_limits import clamp_duration
-from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.model.naming.ids import Digest, ExecutionId, ProcessName
 from molecule.model.runtime.retention_classes import (
     DOCUMENT_CLASSES,
     RetentionClass,
@@ -213,6 +214,25 @@ def release_expired_by_process(state: ClusterState, changes: Changes, *, at_most
             release(state, changes, record)
             done += 1
     return done
+
+
+def exchange(
+    state: ClusterState,
+    changes: Changes,
+    record: RetainedExecution,
+    added: tuple[Digest, ...],
+    released: Container[str],
+) -> None:
+    """Replace some documents of a finished execution with others that are already counted."""
+    kept = tuple(digest for digest in record.digests if digest not in released)
+    if not (kept or added):
+        release(state, changes, record)
+        return
+    changes.dirty.mark("retained", record.id)
+    new = state.retained[record.retention_class][record.id] = replace(record, digests=kept + added)
+    _count_storage(state, record, -1)
+    _count_storage(state, new, 1)
+    document_refs.release(state, changes, (each for each in record.digests if each in released))
 
 
 def release(state: ClusterState, changes: Changes, record: RetainedExecution) -> None:

@@ -94,6 +94,12 @@ class RetryBuilder:
                 "anything: submit the input as a new execution",
                 steps=compensated,
             )
+        if original.get("input_erased") and not (is_known or has_new_keys or is_resume):
+            raise Conflict(
+                f"a person's records were erased from the input of {request.retry_of}, so the "
+                "other records could get each other's effect keys. To send them all again: "
+                f"molecule execution retry {request.retry_of} --repeat"
+            )
         if version is not None and not (has_new_keys or is_resume):
             await self._check_load(original, version.traits)
         row = await self._store.payload(request.retry_of, "input")

@@ -8,7 +8,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.router import ActionRouter
-from molecule.node.erasure.search import Sources
+from molecule.node.erasure.sources import Sources
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.wiring.erasure import ErasureComponents
 from molecule.wire.v1 import commands_pb2 as c
@@ -24,7 +24,7 @@ class ErasureFixture(RetentionFixture):
         barrier = ReadBarrier(self.flush, WITHIN_S)
         self.components = ErasureComponents(
             node.config,
-            Sources(lambda: node.state, node.store, node.payloads, self.flush),
+            Sources(lambda: node.state, node.store, node.payloads, self.flush, self.records),
             records=self.records,
             forwarder=node.forwarder,
             barrier=barrier,

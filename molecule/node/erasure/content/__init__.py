@@ -1,0 +1,1 @@
+"""Find and remove one person's records inside stored content. All functions block."""
