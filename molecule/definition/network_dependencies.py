@@ -51,8 +51,18 @@ def of_package(package: bytes, settings: bytes, registry: Registry, limits: Limi
         for step in opened.definition.all_steps()
         if "follow_redirects" in step.config and step.config.boolean("follow_redirects")
     }
+    downloading = {
+        step.connections[0]
+        for step in opened.definition.all_steps()
+        if step.type == "http.download" and step.config.has("url")
+    }
     needs = (
-        of_connection(opened.environment.name, connection, follows_redirects=name in redirected)
+        of_connection(
+            opened.environment.name,
+            connection,
+            follows_redirects=name in redirected,
+            downloads_urls=name in downloading,
+        )
         for name, connection in opened.connections.items()
     )
     name, owner = opened.definition.name, opened.definition.owner
@@ -87,13 +97,19 @@ def of_routes(settings: bytes, registry: Registry, limits: Limits) -> Iterator[D
 
 
 def of_connection(
-    environment: str, connection: Connection, *, follows_redirects: bool = False
+    environment: str,
+    connection: Connection,
+    *,
+    follows_redirects: bool = False,
+    downloads_urls: bool = False,
 ) -> ConnectionNeeds:
     """Return the endpoints of a connection, and what it contacts besides them."""
     config, connector = connection.config, connection.connector.type
     run_time = list(_run_time_destinations(connection))
     if follows_redirects:
         run_time.append("the targets of HTTP redirects")
+    if downloads_urls:
+        run_time.append("the URLs that http.download receives")
     found: list[tuple[Destination, dict[str, Any]]] = []
     if destinations.are_known(connection):
         found += (

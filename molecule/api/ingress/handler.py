@@ -54,6 +54,7 @@ METHODS: Final = ["GET", "POST", "PUT", "PATCH", "DELETE"]
 _BODY: Final = "listener_body"
 _KEY_HEADER: Final = "idempotency-key"
 _EXECUTION_HEADER: Final = "molecule-execution"
+_REPEATED_HEADER: Final = "molecule-repeated-key"
 
 
 def router(endpoints: "ListenerEndpoints") -> APIRouter:
@@ -254,6 +255,7 @@ def _build_response(
     headers = {
         _KEY_HEADER: result.idempotency_key or answer.idempotency_key,
         _EXECUTION_HEADER: result.execution,
+        **({_REPEATED_HEADER: "true"} if result.repeated_key else {}),
     }
     if route.reply == "accepted":
         body = {"execution": result.execution, "idempotency_key": headers[_KEY_HEADER]}

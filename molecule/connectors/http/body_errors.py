@@ -57,16 +57,18 @@ class BodyCheck:
     retry_if: Expression | None = None
     reason: Expression | None = None
     detects: bool = True
+    in_verify: bool = False
 
     @classmethod
-    def read(cls, config: Config, *, may_detect: bool = True) -> Self:
+    def read(cls, config: Config, *, may_detect: bool = True, in_verify: bool = False) -> Self:
         """Return the rules in a step's `FIELDS`. Raises `InvalidConfig`."""
         error_if, retry_if, reason = (
             body_expression(config, name) for name in ("error_if", "retry_if", "error_reason")
         )
         if reason and not (error_if or retry_if):
             raise InvalidConfig("error_reason: requires `error_if` or `retry_if`")
-        return cls(error_if, retry_if, reason, may_detect and config.boolean("detect_errors"))
+        detects = may_detect and config.boolean("detect_errors")
+        return cls(error_if, retry_if, reason, detects, in_verify)
 
     @property
     def is_declared(self) -> bool:
@@ -88,6 +90,8 @@ class BodyCheck:
         if isinstance(body, str | bytes):
             body = parse_body(content, headers, strict=False, format_="json")
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
+        if self.in_verify and refusal and not refusal.is_inconclusive:
+            refusal = None  # The conditions of `verify` may depend on a "not found" error.
         try:
             if not (refusal and refusal.is_partial) and _evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)

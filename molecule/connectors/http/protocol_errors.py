@@ -21,6 +21,8 @@ _GRAPHQL_KEYS: Final = frozenset({"data", "errors", "extensions"})
 _MUTATION: Final = re.compile(r"\bmutation\b")
 _THROTTLED: Final = ("THROTTLED", "RATE_LIMITED", "RATELIMITED")
 _JSON_RPC_KEYS: Final = frozenset({"id", "result", "error", "version"})
+_JSON_RPC_FAULTS: Final = (-32700, -32600, -32601, -32603)
+"""Parse error, invalid request, unknown method and internal error."""
 _REASONS_MAX: Final = 10
 
 
@@ -33,6 +35,8 @@ class Refusal:
     is_transient: bool = False
     is_partial: bool = False
     """Whether other parts of the request may have changed something."""
+    is_inconclusive: bool = False
+    """Whether the server did not run the request, so that the error cannot mean "not found"."""
 
 
 def may_report_error(content: bytes) -> bool:
@@ -77,7 +81,12 @@ def _is_json_rpc_error(result: Mapping[str, Any]) -> bool:
 
 def _json_rpc_refusal(failed: list[dict[str, Any]], call_count: int) -> Refusal:
     if call_count == 1:
-        return Refusal("json_rpc_error", f"JSON-RPC error: {summarize(failed[0]['error'])}")
+        error = failed[0]["error"]
+        return Refusal(
+            "json_rpc_error",
+            f"JSON-RPC error: {summarize(error)}",
+            is_inconclusive=isinstance(error, dict) and error.get("code") in _JSON_RPC_FAULTS,
+        )
     reasons = "; ".join(
         f"id {one.get('id')}: {summarize(one['error'])}" for one in failed[:_REASONS_MAX]
     )
@@ -116,6 +125,7 @@ def _graphql_refusal(results: list[dict[str, Any]], calls: list[dict[str, Any]])
         f"GraphQL error: {'; '.join(reasons)}",
         is_transient=not has_started and all(map(_is_throttled, errors)),
         is_partial=is_partial,
+        is_inconclusive=not any(error.get("path") for error in errors),
     )
 
 

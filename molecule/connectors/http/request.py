@@ -121,8 +121,10 @@ class HttpRequest:
         self._accepted = _read_statuses(config.anything("accept_status"))
         self._redirects = config.boolean("follow_redirects")
         self._in_verify = config.in_verify
-        takes_any_response = self._in_verify or config.anything("accept_status") == "any"
-        self._errors = body_errors.BodyCheck.read(config, may_detect=not takes_any_response)
+        takes_any_response = config.anything("accept_status") == "any"
+        self._errors = body_errors.BodyCheck.read(
+            config, may_detect=not takes_any_response, in_verify=self._in_verify
+        )
         self.effect = (
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )

@@ -41,6 +41,8 @@ from molecule.triggers.messages import key_of, record_to_dead_letters, with_defa
 from molecule.triggers.progress_store import ProgressStore
 from molecule.triggers.watch.polled_records import submit_records
 
+_DAY_MS: Final = 24 * 3_600_000
+_RECYCLE_BIN_MS: Final = 15 * _DAY_MS
 _STAMP: Final = "SystemModstamp"
 _EMPTY_PAGES_MAX: Final = 100
 _STORED_VERSIONS_MAX: Final = 500
@@ -149,7 +151,8 @@ class SalesforceWatch:
             has_expired = window.advance(
                 min(settled_ms, _stamp_ms(records[-1])) if has_more else settled_ms
             )
-            if changes or has_expired:
+            is_new_day = self._include_deleted and self._record_poll(context, window, settled_ms)
+            if changes or has_expired or is_new_day:
                 await submit_records(
                     context,
                     store,
@@ -161,6 +164,22 @@ class SalesforceWatch:
             if not has_more:
                 return
             last = records[-1]
+
+    def _record_poll(self, context: TriggerContext, window: "_Window", at_ms: int) -> bool:
+        """Record one poll a day, and report a pause that outlasted the recycle bin."""
+        if at_ms - window.polled_ms < _DAY_MS:
+            return False
+        purged_until_ms = at_ms + self._lookback_ms - _RECYCLE_BIN_MS
+        if 0 < window.polled_ms < at_ms - _RECYCLE_BIN_MS:
+            start, end = (
+                soql.literal(ms, "datetime") for ms in (window.polled_ms, purged_until_ms)
+            )
+            context.report_gap(
+                f"deletions of {self._object} from {start} to {end} may be missed, because "
+                "Salesforce keeps deleted records for 15 days"
+            )
+        window.polled_ms = at_ms
+        return True
 
     def _query(self, since_ms: int, last: Record | None) -> str:
         condition = f"{_STAMP} >= {soql.literal(since_ms, 'datetime')}"
@@ -195,6 +214,7 @@ class _Window:
 
     def __init__(self, position: Mapping[str, Any] | None) -> None:
         self.since_ms: int = position["since_ms"] if position else 0
+        self.polled_ms: int = position.get("polled_ms", 0) if position else 0
         self._versions: dict[str, int] = dict(position["versions"]) if position else {}
 
     def add(self, record: Record) -> bool:
@@ -217,7 +237,7 @@ class _Window:
     def position(self) -> dict[str, Any]:
         """Return the position to commit."""
         newest = list(self._versions.items())[-_STORED_VERSIONS_MAX:]
-        return {"since_ms": self.since_ms, "versions": dict(newest)}
+        return {"since_ms": self.since_ms, "polled_ms": self.polled_ms, "versions": dict(newest)}
 
 
 async def _first_with_records(client: Salesforce, page: dict[str, Any]) -> dict[str, Any]:

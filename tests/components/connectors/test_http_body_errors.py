@@ -5,6 +5,8 @@ import pytest
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.rehearsal.mock_targets import MockHttpClient
+from tests.components.builders import a_call, a_context, a_document, a_step
+from tests.components.connectors.openapi import shop
 from tests.fakes.scripted_http import run
 
 QUERY, MUTATION = {"query": "# all\n{ a }"}, {"query": "mutation M($n: Int) { a b }"}
@@ -102,3 +104,23 @@ async def test_a_page_without_its_list_is_quoted():
     message = (await error_of(pages({"why": "No stock"}, items="data.edges"))).message
     assert "No stock" in message
     assert "$list" not in message
+
+
+def perform(step, body):
+    request = step.component.prepare(a_document(QUERY), a_context())
+    return step.component.perform(mock(body), request, a_call())
+
+
+async def test_an_imported_operation_can_declare_errors():
+    step = shop.make_step("type: shop.refund, body: {cents: 5}, error_if: errors")
+    assert "No stock" in (await error_of(perform(step, ERRORS))).message
+
+
+async def test_verify_receives_not_found_but_fails_if_its_query_did_not_run():
+    post = "type: http.request, connection: c, method: POST"
+    steps = f"[{{id: v, {post}, effect: pure}}]"
+    step = a_step(f"{{{post}, verify: {{steps: {steps}, done_if: a = 1, not_done_if: a = 0}}}}")
+    (check,) = step.verify.steps
+    missing = {"data": {"a": None}, "errors": [{"message": "Not found", "path": ["a"]}]}
+    assert (await perform(check, missing)).values[0]["body"] == missing
+    assert (await error_of(perform(check, THROTTLED))).error_code == "graphql_error"

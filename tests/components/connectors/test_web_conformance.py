@@ -263,6 +263,7 @@ class TestHubSpot(kit.Conformance):
         assert reply.receipt == Receipt(2, 1)
 
 
+NO_RECORDS = {"totalSize": 0, "done": True, "records": []}
 WRITE = {"name": "a", "action": "create", "object": "Account", "values": RECORD}
 
 
@@ -331,3 +332,13 @@ class TestSalesforceWatch(kit.Conformance):
         auth = {"type": "oauth2.client_credentials", "client": "c"}
         client = await server.connect("salesforce", auth=auth)
         yield rejected(server, kit.run_trigger(client, self.WATCH))
+
+    async def gap(self, server):
+        for day in (1, 10, 20):
+            server.respond(NO_RECORDS, Date=f"{day} Jan 2030 12:00:00 GMT")
+        server.respond(NO_RECORDS, Date="20 Feb 2030 12:00:00 GMT")
+        config = self.WATCH.replace("}", ", include_deleted: true}")
+        client, cluster = await server.connect("salesforce"), kit.FakeCluster()
+        for _ in range(3):
+            assert (await watched(client, config, cluster=cluster)).gaps == []
+        yield kit.Gap(await watched(client, config, cluster=cluster), "from 2030-01-20")

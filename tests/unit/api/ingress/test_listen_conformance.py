@@ -1,5 +1,7 @@
 """The conformance adapter of `http.listen`."""
 
+from types import SimpleNamespace
+
 from molecule.model.encoding import payload
 from molecule.sdk import testing as kit
 from tests.unit.api.ingress import test_handler
@@ -28,3 +30,14 @@ class TestHttpListen(kit.Conformance):
         (document,) = payload.decode_documents(submission.input)
         yield kit.RoundTrip(kit.SAMPLE_BYTES, document.value)
         yield kit.RoundTrip(query, document.properties["trigger"]["query"])
+
+    async def duplicate(self, http):
+        first, second = [
+            (await http.post("/in/dev/orders/7", json=1, headers={"idempotency-key": "k"})).headers
+            for _ in range(2)
+        ]
+        assert "molecule-repeated-key" not in first
+        # A listener has no trigger context, and reports a duplicate to its caller.
+        cluster = SimpleNamespace(executions={one["molecule-execution"] for one in (first, second)})
+        duplicates = second.get_list("molecule-repeated-key")
+        yield kit.Duplicate(SimpleNamespace(cluster=cluster, duplicates=duplicates))
