@@ -18,6 +18,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.support import brokers
+from molecule.connectors.support.broker_failover import FAILOVER_SERVERS, BrokerAddresses
 from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import missing_library, no_answer, reason, refused
 from molecule.model import error_text
@@ -58,11 +59,12 @@ class Route:
                 "URL of the broker: `amqps://USER@HOST:PORT/VIRTUAL_HOST`. The virtual "
                 "host defaults to `/`."
             ),
+            "failover_servers": FAILOVER_SERVERS,
             **brokers.ADDRESS,
             "pool": brokers.pool(10),
         },
         libraries=("aio_pika",),
-        addresses=("url", "password", "ca"),
+        addresses=("url", "failover_servers", "password", "ca"),
         example=Example(config='{url: "amqps://desk@broker.example.com/orders", pool: 10}'),
     ),
 )
@@ -70,7 +72,7 @@ class Amqp:
     """The client of an `amqp` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
-        self._address = brokers.read_address(settings, _PORTS)
+        self._addresses = BrokerAddresses(settings, _PORTS)
         self._password_reference = settings.optional_text("password")
         self._credential = credential
         self._slots = asyncio.Semaphore(settings.integer("pool"))
@@ -101,15 +103,17 @@ class Amqp:
         try:
             connection = await self.connect("asks")
         except StepError as error:
-            raise reason(error, self._address.shown) from None
+            raise reason(error, self._addresses.shown) from None
         await connection.close()
-        return f"logged in to {self._address.shown}"
+        return f"logged in to {self._addresses.current.shown}"
 
     async def connect(self, purpose: str) -> "AbstractConnection":
         """Open a new connection, which the caller must close. Raises `StepError`."""
+        return await self._addresses.connect(lambda address: self._connect(address, purpose))
+
+    async def _connect(self, address: brokers.Address, purpose: str) -> "AbstractConnection":
         import aio_pika
 
-        address = self._address
         created: list[AbstractConnection] = []
 
         def create_and_record(*args: Any, **options: Any) -> "AbstractConnection":

@@ -16,6 +16,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.support import brokers
+from molecule.connectors.support.broker_failover import FAILOVER_SERVERS, BrokerAddresses
 from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import missing_library, no_answer, reason, refused
 from molecule.model import error_text
@@ -56,6 +57,7 @@ class OutgoingMessage:
         summary="An MQTT broker, such as Mosquitto.",
         fields={
             "url": Field.text("URL of the broker: `mqtts://USER@HOST:PORT`."),
+            "failover_servers": FAILOVER_SERVERS,
             **brokers.ADDRESS,
             "version": Field.choice(
                 "MQTT protocol version. A 3.1.1 broker silently drops the messages that "
@@ -66,7 +68,7 @@ class OutgoingMessage:
             "pool": brokers.pool(20),
         },
         libraries=("aiomqtt",),
-        addresses=("url", "password", "ca"),
+        addresses=("url", "failover_servers", "password", "ca"),
         example=Example(config='{url: "mqtts://gate@broker.example.com"}'),
     ),
 )
@@ -74,7 +76,7 @@ class Mqtt:
     """The client of an `mqtt` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
-        self._address = brokers.read_address(settings, _PORTS)
+        self._addresses = BrokerAddresses(settings, _PORTS)
         self._version = settings.text("version")
         self._password_reference = settings.optional_text("password")
         self._credential = credential
@@ -101,9 +103,9 @@ class Mqtt:
         """Check that the login succeeds."""
         try:
             async with self.open_session():
-                return f"logged in to {self._address.shown}"
+                return f"logged in to {self._addresses.current.shown}"
         except StepError as error:
-            raise reason(error, self._address.shown) from None
+            raise reason(error, self._addresses.shown) from None
 
     @asynccontextmanager
     async def open_session(
@@ -118,21 +120,24 @@ class Mqtt:
         from molecule.connectors.mqtt import _session
 
         password = self._credential(self._password_reference) if self._password_reference else None
-        tls_context = await asyncio.to_thread(self._address.trust)
-        connecting = _session.open_session(
-            self._address,
-            password,
-            version=self._version,
-            tls_context=tls_context,
-            client_id=client_id,
-            count_max=count_max,
-        )
-        async with AsyncExitStack() as stack:
+        tls_context = await asyncio.to_thread(self._addresses.current.trust)
+
+        async def connect(address: brokers.Address) -> "Session":
+            connecting = _session.open_session(
+                address,
+                password,
+                version=self._version,
+                tls_context=tls_context,
+                client_id=client_id,
+                count_max=count_max,
+            )
             try:
-                session = await stack.enter_async_context(connecting)
+                return await stack.enter_async_context(connecting)
             except Exception as error:  # noqa: BLE001 - classified below
                 raise _connect_error(error) from None
-            yield session
+
+        async with AsyncExitStack() as stack:
+            yield await self._addresses.connect(connect)
 
     @property
     def has_properties(self) -> bool:

@@ -20,6 +20,11 @@ class ForwardedValues:
         self._facts: Mapping[str, Any] = message if isinstance(message, Mapping) else {}
 
     @property
+    def facts(self) -> Mapping[str, Any]:
+        """The value of `$trigger.message`, which is empty if there was no message."""
+        return self._facts
+
+    @property
     def is_keyless(self) -> bool:
         """Whether the message could have had a key, but had none."""
         return self._facts.get("key", "") is None

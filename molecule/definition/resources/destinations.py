@@ -185,6 +185,11 @@ def _sql(config: Config) -> Iterator[Destination]:
     yield Destination("file", url.removeprefix(_SQLITE)) if is_file else of_url(url)
 
 
+def _broker(config: Config) -> Iterator[Destination]:
+    yield from _urls(config, "url")
+    yield from _servers(config, "failover_servers")
+
+
 def _redis(config: Config) -> Iterator[Destination]:
     return _servers(config, "sentinels") if config.texts("sentinels") else _urls(config, "url")
 
@@ -211,8 +216,8 @@ def _object(config: Config) -> Iterator[Destination]:
 
 
 BY_CONNECTOR: Final[Mapping[str, Callable[[Config], Iterator[Destination]]]] = {
-    "amqp": lambda config: _urls(config, "url"),
-    "amqp1": lambda config: _urls(config, "url"),
+    "amqp": _broker,
+    "amqp1": _broker,
     "as2": lambda config: _urls_and_listener(config, "base_url", "partner_receipt_url"),
     "data": lambda _: iter(()),
     "fhir": lambda config: _urls(config, "base_url"),
@@ -223,7 +228,7 @@ BY_CONNECTOR: Final[Mapping[str, Callable[[Config], Iterator[Destination]]]] = {
     "kafka": _servers,
     "mail": lambda config: _urls(config, "smtp", "imap"),
     "mllp": lambda config: _urls_and_listener(config, "url"),
-    "mqtt": lambda config: _urls(config, "url"),
+    "mqtt": _broker,
     "nats": _servers,
     "object": _object,
     "odata": lambda config: _urls(config, "base_url"),

@@ -23,6 +23,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "auth.algorithm=?S512"): 8,
     ("*", "authorization_url"): 8,
     ("environments", "*connections.*.authorization_url"): 8,
+    ("*", "failover_servers"): 9,
+    ("environments", "*connections.*.failover_servers"): 9,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,
     ("*", "layout.wrong_counts"): 8,

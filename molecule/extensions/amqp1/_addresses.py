@@ -1,6 +1,7 @@
 """Translate queue and topic names to each broker's addresses, which AMQP does not standardize."""
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import quote
@@ -17,6 +18,7 @@ _AZURE_HOST: Final = re.compile(
 _ACTIVEMQ_SYNTAX: Final = re.compile(r"[,?*>]")
 """These characters introduce further destinations, options and wildcards."""
 _SELECTOR_FILTER: Final = ULong(0x0000468C_00000004)
+_JMS_KINDS: Final = {"0": "queue", "1": "topic", "2": "temporary-queue", "3": "temporary-topic"}
 _DURABLE: Final = UInt(2)
 
 
@@ -27,6 +29,19 @@ class Destination:
     kind: str
     name: str
     routing_key: str = ""
+    capability: str = ""
+    """The kind of destination that an `address` stands for, if that is known."""
+
+
+def reply_capability(address: str, received: Mapping[str, Any]) -> str:
+    """Return the kind of the destination if it is the received message's `reply_to`, or "".
+
+    Without a kind, Artemis creates a missing destination as a topic, which drops the reply.
+    """
+    if address != received.get("reply_to"):
+        return ""
+    declared = str(received.get("annotations", {}).get("x-opt-jms-reply-to"))
+    return _JMS_KINDS.get(declared, "" if "://" in address else "queue")
 
 
 def chosen_field(config: Config, *names: str) -> str:
@@ -101,4 +116,6 @@ def _terminus(broker: str, destination: Destination) -> dict[str, Any]:
     fields = {"address": address_of(broker, destination)}
     if broker in JMS_BROKERS and destination.kind != "address":
         fields["capabilities"] = Symbol(destination.kind)
+    elif broker == "generic" and destination.capability:
+        fields["capabilities"] = Symbol(destination.capability)
     return fields

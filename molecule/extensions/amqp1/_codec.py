@@ -79,10 +79,14 @@ def encode(value: Any) -> bytes:
             return _variable(0xA1, value.encode())
         case bytes():
             return _variable(0xA0, value)
+        case UUID():
+            return b"\x98" + value.bytes
         case list():
             return _compound(0xD0, value)
         case dict():
             return _compound(0xD1, [part for entry in value.items() for part in entry])
+        case Described(str(name), int(ticks)) if name.startswith("com.microsoft:"):
+            return b"\0" + encode(name) + _number(0x81, ticks)  # .NET reads ticks only as a long.
         case Described():
             return b"\0" + encode(value.descriptor) + encode(value.value)
     raise TypeError(f"AMQP has no type for {type(value).__name__}")

@@ -3,17 +3,22 @@
 import base64
 import json
 import math
+import struct
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
+from uuid import UUID
 
-from molecule.extensions.amqp1._codec import Decoder, Described, MalformedData, Timestamp
+from molecule.extensions.amqp1._codec import Decoder, Described, MalformedData, Timestamp, encode
 from molecule.extensions.amqp1._composites import parse
 from molecule.sdk import Message
 
 DEFAULT_PRIORITY: Final = 4
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_TICKS_PER_S: Final = 10_000_000
+""".NET counts time in units of 100 ns, and instants from the start of the year 1."""
 _BODY_TYPES: Final[Mapping[str, type]] = {
     "data": bytes,
     "amqp-sequence": list,
@@ -34,13 +39,15 @@ def _convert(payload: bytes, fallback_id: str, origin: Mapping[str, str]) -> Mes
     sections, body = _read_sections(payload)
     header, properties = sections.get("header", {}), sections.get("properties", {})
     annotations = sections.get("message-annotations", {})
+    headers = sections.get("application-properties", {})
     facts = _to_json(
         {
             **origin,
             **properties,
             "priority": header.get("priority", DEFAULT_PRIORITY),
             "delivery_count": header.get("delivery_count", 0),
-            "headers": sections.get("application-properties", {}),
+            "headers": headers,
+            **_original_forms(headers, properties),
             "annotations": annotations,
         }
     )
@@ -66,6 +73,17 @@ def _convert(payload: bytes, fallback_id: str, origin: Mapping[str, str]) -> Mes
     # The content is part of the idempotency key, and a redelivered map may be in another order.
     content = json.dumps(_to_json(body), sort_keys=True, ensure_ascii=False).encode()
     return replace(message, content=content, decoded_as="json")
+
+
+def _original_forms(headers: dict[Any, Any], properties: dict[Any, Any]) -> dict[str, Any]:
+    """Return the facts from which a publish step restores the types that JSON lacks."""
+    binary = [each for each in (*headers.values(), *properties.values()) if isinstance(each, bytes)]
+    encoded = {}
+    for name, value in headers.items():
+        if isinstance(value, Timestamp | UUID | Described):
+            with suppress(TypeError, struct.error):  # It describes a value that cannot be sent.
+                encoded[name] = encode(value)
+    return {name: fact for name, fact in (("binary", binary), ("encoded_headers", encoded)) if fact}
 
 
 def _read_sections(payload: bytes) -> tuple[dict[str, dict[Any, Any]], Any]:
@@ -116,6 +134,21 @@ def _to_json(value: Any) -> Any:
             if len(entries) != len(value):
                 raise MalformedData("two keys of a map differ only in their type")
             return entries
+        case Described("com.microsoft:datetime-offset", int(ticks)):
+            return _dotnet_instant(ticks)
+        case Described("com.microsoft:timespan", int(ticks)):
+            seconds, rest = divmod(abs(ticks), _TICKS_PER_S)
+            return f"{'-' * (ticks < 0)}PT{seconds}{f'.{rest:07}'.rstrip('0').rstrip('.')}S"
         case Described():
             return _to_json(value.value)
     return str(value)
+
+
+def _dotnet_instant(ticks: int) -> str | int:
+    seconds, rest = divmod(ticks, _TICKS_PER_S)
+    try:
+        instant = datetime(1, 1, 1, tzinfo=UTC) + timedelta(seconds=seconds)
+    except OverflowError:
+        return ticks
+    fraction = f"{rest:07}".rstrip("0").ljust(3, "0")
+    return instant.isoformat().replace("+00:00", f".{fraction}Z")

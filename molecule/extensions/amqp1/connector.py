@@ -15,6 +15,7 @@ from molecule.extensions.amqp1._connection import Connection
 from molecule.extensions.amqp1._errors import BrokerError, check_outcome, classify
 from molecule.extensions.amqp1._links import Sender
 from molecule.sdk import CallContext, Config, ConnectorSpec, Example, Field, StepError, guard_of
+from molecule.sdk.messaging import FAILOVER_SERVERS, BrokerAddresses
 
 CONNECT_TIMEOUT_S: Final = 20
 _PORTS: Final = {"amqp": 5672, "amqps": 5671}
@@ -33,6 +34,7 @@ _PORTS: Final = {"amqp": 5672, "amqps": 5671}
                 "URL of the broker: `amqps://USER@HOST:PORT`. For Service Bus, the user is the "
                 "name of a shared access policy. A path selects a RabbitMQ virtual host."
             ),
+            "failover_servers": FAILOVER_SERVERS,
             **sdk.ADDRESS,
             "broker": Field.choice(
                 "Kind of broker, which determines how queues and topics are addressed. "
@@ -42,7 +44,7 @@ _PORTS: Final = {"amqp": 5672, "amqps": 5671}
             ),
             "pool": sdk.pool(10),
         },
-        addresses=("url", "password", "ca"),
+        addresses=("url", "failover_servers", "password", "ca"),
         example=Example(config='{url: "amqps://desk@broker.example.com"}'),
     ),
 )
@@ -50,9 +52,9 @@ class Amqp1:
     """The client of an `amqp1` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
-        self._address = sdk.read_address(settings, _PORTS)
+        self._addresses = BrokerAddresses(settings, _PORTS)
         self._password_reference = settings.optional_text("password")
-        if self._password_reference and not self._address.user:
+        if self._password_reference and not self._addresses.current.user:
             raise sdk.InvalidConfig("url: `password` needs a user, as in amqps://USER@HOST")
         self._credential = credential
         self._broker = settings.text("broker")
@@ -78,26 +80,31 @@ class Amqp1:
         try:
             connection = await self.connect()
         except StepError as error:
-            raise sdk.reason(error, self._address.shown) from None
+            raise sdk.reason(error, self._addresses.shown) from None
         await connection.close()
-        return f"logged in to {self._address.shown} (broker: {self.broker_of(connection)})"
+        return (
+            f"logged in to {self._addresses.current.shown} (broker: {self.broker_of(connection)})"
+        )
 
     def broker_of(self, connection: Connection) -> str:
         """Return the configured or detected kind of broker."""
         if self._broker != "auto":
             return self._broker
-        return detect_broker(self._address.host, connection.product)
+        return detect_broker(self._addresses.current.host, connection.product)
 
     async def connect(self, client_id: str = "") -> Connection:
         """Open a new connection, which the caller must close. Raises `StepError`."""
-        try:
-            async with asyncio.timeout(CONNECT_TIMEOUT_S):
-                return await self._connect(client_id or f"molecule-{uuid4()}")
-        except OSError as error:
-            raise classify(error, sent=None) from error
 
-    async def _connect(self, client_id: str) -> Connection:
-        address = self._address
+        async def connect_to(address: sdk.Address) -> Connection:
+            try:
+                async with asyncio.timeout(CONNECT_TIMEOUT_S):
+                    return await self._connect(address, client_id or f"molecule-{uuid4()}")
+            except OSError as error:
+                raise classify(error, sent=None) from error
+
+        return await self._addresses.connect(connect_to)
+
+    async def _connect(self, address: sdk.Address, client_id: str) -> Connection:
         password = self._credential(self._password_reference) if self._password_reference else ""
         tls = await asyncio.to_thread(address.trust)
         tls_name = address.host if tls else None

@@ -1,5 +1,6 @@
 """The `amqp1.publish` operation, which sends one message per document."""
 
+import base64
 import json
 import time
 from collections.abc import Mapping
@@ -8,12 +9,19 @@ from functools import partial
 from typing import Any, Final
 
 from molecule import sdk
-from molecule.extensions.amqp1._addresses import JMS_BROKERS, Destination, address_of, chosen_field
-from molecule.extensions.amqp1._codec import Symbol, Timestamp, UByte, UInt, encode
+from molecule.extensions.amqp1._addresses import (
+    JMS_BROKERS,
+    Destination,
+    address_of,
+    chosen_field,
+    reply_capability,
+)
+from molecule.extensions.amqp1._codec import Decoder, Symbol, Timestamp, UByte, UInt, encode
 from molecule.extensions.amqp1._composites import composite, describe
 from molecule.extensions.amqp1._incoming import DEFAULT_PRIORITY
 from molecule.extensions.amqp1.connector import Amqp1
 from molecule.sdk import CallContext, Document, Field, InvalidConfig, Request, data_error
+from molecule.sdk.messaging import ForwardedValues
 
 _ID_BYTES_MAX: Final = 128
 """The limit of Service Bus."""
@@ -137,18 +145,29 @@ class Amqp1Publish:
         content = self._content.write(document, names)
         if self._send_as == "map" and not content.startswith(b"{"):
             raise data_error("send_as: `map` requires the value to be an object", field="send_as")
-        headers = _check_headers(self._headers.value(document, names))
+        forwarded = ForwardedValues(names)
+        headers = _check_headers(self._headers.value(document, names), forwarded)
         properties = {key: each.text(document, names) for key, each in self._properties.items()}
-        return Request(
-            f"publish to the {kind} {name}",
-            {kind: name, "content": content, "headers": headers, "properties": properties},
-        )
+        if "correlation_id" in properties:
+            properties["correlation_id"] = forwarded.restore(properties["correlation_id"])
+        body = {kind: name, "content": content, "headers": headers, "properties": properties}
+        if encoded := {
+            header: base64.b64decode(original)
+            for header, original in forwarded.facts.get("encoded_headers", {}).items()
+            if header in headers and forwarded.has_header(header, headers[header])
+        }:
+            body["encoded_headers"] = encoded
+        if kind == "address" and (capability := reply_capability(name, forwarded.facts)):
+            body["capability"] = capability
+        return Request(f"publish to the {kind} {name}", body)
 
     async def perform(self, client: Amqp1, request: Request, call: CallContext) -> sdk.Reply:
         """Publish, and wait until the broker has taken responsibility for the message."""
         body = request.body
         routing_key = body["properties"].get("subject", "") if self._kind == "topic" else ""
-        destination = Destination(self._kind, body[self._kind], routing_key)
+        destination = Destination(
+            self._kind, body[self._kind], routing_key, body.get("capability", "")
+        )
         await client.publish(destination, partial(self._encode, body, call), call)
         return sdk.Reply(detail=f"{request.target}: {len(body['content'])} bytes")
 
@@ -168,10 +187,13 @@ class Amqp1Publish:
             media_type = "application/octet-stream" if is_jms else self._content.media_type
             properties["content_type"] = Symbol(media_type)
         header = {"durable": self._persistent, "priority": self._priority, "ttl": self._ttl_ms}
+        originals = {
+            name: Decoder(each).read() for name, each in body.get("encoded_headers", {}).items()
+        }
         sections = (
             composite("header", **header),
             composite("properties", **properties),
-            describe("application-properties", {**call.trace, **body["headers"]}),
+            describe("application-properties", {**call.trace, **body["headers"], **originals}),
             describe("data" if isinstance(value, bytes) else "amqp-value", value),
         )
         return b"".join(map(encode, sections))
@@ -188,16 +210,17 @@ class Amqp1Publish:
             raise data_error(message, field="send_as") from None
 
 
-def _check_headers(headers: Any) -> dict[str, Any]:
+def _check_headers(headers: Any, forwarded: ForwardedValues) -> dict[str, Any]:
     if not isinstance(headers, dict):
         raise data_error("headers: must be a map of names to values", field="headers")
     for name, value in headers.items():
-        if not isinstance(value, str | int | float):
+        is_copied_null = value is None and forwarded.has_header(name, None)
+        if not is_copied_null and not isinstance(value, str | int | float):
             message = f"headers.{name}: must be a string, a number or a boolean"
             raise data_error(message, field="headers")
     return {
         str(name): str(value) if isinstance(value, int) and int(value) not in _LONG else value
-        for name, value in headers.items()
+        for name, value in forwarded.restore(headers).items()
     }
 
 

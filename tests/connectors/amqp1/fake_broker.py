@@ -15,6 +15,7 @@ class FakeBroker:
     outcome: Described = field(default_factory=lambda: composite("accepted"))
     attach: dict = field(default_factory=dict)
     """Fields that override those of the client in the reply to an attach."""
+    login_code: int = 0
     port: int = 0
     frames: list = field(default_factory=list)
     payload: bytes = b""
@@ -58,7 +59,7 @@ class FakeBroker:
     def _reply(self, kind, fields):
         match kind:
             case "sasl-init":
-                self.send("sasl-outcome", code=0)
+                self.send("sasl-outcome", code=self.login_code)
             case "open":
                 properties = {"product": self.product}
                 self.send(kind, max_frame_size=512, idle_time_out=100, properties=properties)

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.extensions.amqp1._codec import Timestamp, encode
+from molecule.extensions.amqp1._codec import Described, Symbol, Timestamp, encode
 from molecule.extensions.amqp1._composites import composite, describe
 from molecule.extensions.amqp1._incoming import to_message
 from tests.components.trigger_fakes import Cluster, Context
@@ -82,3 +82,18 @@ async def test_a_redelivery_is_recognized_by_its_id_or_sequence_number():
     for head in heads:
         assert len((await submitted(*(encode(head) + body for body in bodies))).values()) == 1
     assert len((await submitted(*bodies)).values()) == 2
+
+
+@pytest.mark.parametrize(
+    ("kind", "ticks", "expected"),
+    [
+        ("datetime-offset", 639105984000000000, "2026-04-01T00:00:00.000Z"),
+        ("datetime-offset", 639105984000000001, "2026-04-01T00:00:00.0000001Z"),
+        ("datetime-offset", -1, -1),
+        ("timespan", 900_000_000, "PT90S"),
+        ("timespan", -5_000_000, "-PT0.5S"),
+    ],
+)
+def test_dotnet_times_become_iso_8601(kind, ticks, expected):
+    value = encode([Described(Symbol(f"com.microsoft:{kind}"), ticks)])
+    assert json.loads(to_message(VALUE + value, "", {}).content) == [expected]

@@ -23,6 +23,7 @@ export interface Layout {
 const RARE = new Set([
   ...["ca", "ca_file", "certificate", "proxy", "proxy_credential", "previous", "public_url"],
   ...["senders", "sentinels", "sentinel_password", "shared_passphrase", "wss_password"],
+  "failover_servers",
 ]);
 const SIGN_IN = new Set(["user", "access_key", "credential_key"]);
 const MULTILINE = new Set(["certificate", "private_key", "public_key", "known_hosts"]);
