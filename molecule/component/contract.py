@@ -219,7 +219,8 @@ class Reply:
     """
     next_delay_ms: int = field(default=0, kw_only=True)
     """The time to wait before `next_request`, for polling a job. A `once` step waits within one
-    call, unless its operation has the attribute `polls_outcome`. Such polls must send nothing.
+    call, unless its operation has the attribute `polls_outcome`. Such polls must send nothing, and
+    their errors leave the step in doubt unless they are in the operation's `refusal_codes`.
     """
     cluster_effects: tuple[EffectKey, ...] = field(default=(), kw_only=True)
     """The effect keys that the call used with `CallContext.cluster`. The cluster keeps a limited

@@ -422,11 +422,14 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     earlier, frame.failed = frame.failed, failure
     is_once = frame.needs_intent
     if frame.pages is not None and frame.node.polls_outcome:
-        if event.failure.error_class is ErrorClass.TRANSIENT_UNKNOWN:
+        if failure.code in frame.node.component.refusal_codes:
+            frame.pages = None  # A resume sends the request again.
+        elif (
+            retries.delay_ms(frame.node, event.failure, tries=frame.tries + 1, limits=run.limits)
+            is None
+        ):
             _reopen_intent(run, frame, event.failure)
             return
-        if failure.error_class is ErrorClass.PERMANENT:
-            frame.pages = None  # The target refused the request, so a resume sends it again.
     if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
         _mark_in_doubt(run, frame, is_fresh=True)
         return

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from contextlib import nullcontext
 from typing import Final, NamedTuple
 
 from molecule.extensions.as2 import _receipts
@@ -11,6 +12,7 @@ from molecule.sdk import GroupRecord, StepError, TriggerContext
 _PENDING_MAX: Final = 200
 _RETRY_FOR_MS: Final = 24 * 3_600_000
 _DELAY_S_MAX: Final = 60
+_LOGIN_PAUSE_MS: Final = 30 * 60_000
 
 
 class PendingReceipt(NamedTuple):
@@ -34,6 +36,9 @@ class Outbox:
         self._pending: dict[str, PendingReceipt] = {}
         self._version = 0
         self._lock = asyncio.Lock()
+        self._first_attempt = asyncio.Lock()
+        self._has_delivered = False
+        self._paused_until_ms = 0
 
     @property
     def is_full(self) -> bool:
@@ -60,8 +65,11 @@ class Outbox:
             await asyncio.sleep(delay_s)
             if self._pending.get(receipt.message_id) is not receipt:
                 return
-            if await self._attempt(receipt):
-                break
+            # Try an unproven password one receipt at a time, so that it cannot lock the account.
+            async with nullcontext() if self._has_delivered else self._first_attempt:
+                is_paused = self._context.now_ms() < self._paused_until_ms
+                if not is_paused and await self._attempt(receipt):
+                    break
             delay_s = min(delay_s * 2, _DELAY_S_MAX)
         if self._pending.get(receipt.message_id) is receipt:
             del self._pending[receipt.message_id]
@@ -81,10 +89,14 @@ class Outbox:
             )
             await client.post_receipt(entity, receipt.url)
         except StepError as error:
+            if error.is_login_rejected:
+                self._has_delivered = False
+                self._paused_until_ms = self._context.now_ms() + _LOGIN_PAUSE_MS
             is_last = self._context.now_ms() - receipt.since_ms > _RETRY_FOR_MS
             action = "gave up delivering" if is_last else "cannot yet deliver"
             self._context.report_warning(f"{action} the receipt for {message_id}: {error.message}")
             return is_last
+        self._has_delivered = True
         return True
 
     async def _save(self) -> None:

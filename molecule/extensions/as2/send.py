@@ -78,6 +78,7 @@ class As2Send:
     was_idempotent = True
     polls_outcome = True
     relies_on_effect_key = True
+    refusal_codes = ("as2_rejected",)
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

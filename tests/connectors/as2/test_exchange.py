@@ -1,15 +1,17 @@
 """The AS2 sender and listener: commits, duplicates, receipts, certificates and bad input."""
 
+import asyncio
 import base64
 import json
 import os
 import quopri
+from types import SimpleNamespace
 
 import pytest
 from aiohttp import web
 
 from molecule.cli.client.polling import poll_until
-from molecule.extensions.as2 import _mime, _receipts, _smime
+from molecule.extensions.as2 import _mime, _outbox, _receipts, _smime
 from molecule.extensions.as2._blobs import CHUNK_BYTES, Blob
 from molecule.extensions.as2._keys import Keys
 from molecule.extensions.as2._refusals import Refusal
@@ -102,6 +104,27 @@ async def test_the_next_listener_delivers_an_outstanding_receipt():
         async with station(base_url=url, cluster=shop.cluster):
             await until(lambda: [each.name for each in shop.cluster.groups.values()] == ["[]"])
     assert f"Original-Message-ID: {headers['Message-ID']}".encode() in requests[0][1]
+
+
+async def test_a_rejected_password_pauses_all_receipts(monkeypatch):
+    async def refuse(*_):
+        return web.Response(status=401)
+
+    async def sleep(_seconds):
+        rounds.append(await asyncio.sleep(0.001))
+
+    (headers, body), rounds = await captured(), []
+    monkeypatch.setattr(_outbox, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": sleep}))
+    login = {"auth": {"type": "basic", "user": "shop"}, "credential": "env:P"}
+    async with (
+        recording(refuse) as (url, requests),
+        station(base_url=url, secrets={"env:P": "wrong"}, **login) as shop,
+    ):
+        headers |= {"Disposition-Notification-To": "x", "Receipt-Delivery-Option": url}
+        for message_id in "abc":
+            await shop.post(headers | {"Message-ID": message_id}, body)
+        await until(lambda: len(rounds) > 20)
+    assert len(requests) == 1
 
 
 async def test_receipts_go_only_to_configured_servers():

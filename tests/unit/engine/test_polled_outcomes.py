@@ -36,7 +36,7 @@ class Partner:
     """Takes each message, and answers the polls for one in `errors` with that error."""
 
     def __init__(self):
-        self.received, self.errors = [], {}
+        self.received, self.errors, self.code = [], {}, "no_answer"
 
     async def perform(self, _client, request, call):
         content = request.body["content"]
@@ -46,7 +46,9 @@ class Partner:
             poll = Request(request.target, {**request.body, "sent": True})
             return Reply(next_request=poll, next_delay_ms=600_000, commit_first=True)
         if content in self.errors:
-            raise StepError("no good receipt", error_class=self.errors[content])
+            raise StepError(
+                "no good receipt", error_class=self.errors[content], error_code=self.code
+            )
         return Reply()
 
 
@@ -109,8 +111,15 @@ def test_a_resent_message_can_be_in_doubt_again(partner, monkeypatch):
     assert (execution.run().state, partner.received) == (ExecutionState.IN_DOUBT, [b"a"] * 2)
 
 
+@pytest.mark.parametrize("error_class", [ErrorClass.PERMANENT, ErrorClass.TRANSIENT_DEFINITE])
+def test_a_poll_that_keeps_failing_is_not_taken_for_a_refusal(partner, error_class):
+    partner.errors = {b"a": error_class}
+    state = Execution(process(), documents("a")).run().state
+    assert (state, partner.received) == (ExecutionState.IN_DOUBT, [b"a"])
+
+
 def test_a_negative_receipt_fails_the_step(partner):
-    partner.errors = {b"a": ErrorClass.PERMANENT}
+    partner.errors, partner.code = {b"a": ErrorClass.PERMANENT}, "as2_rejected"
     assert Execution(process(), documents("a")).run().state is ExecutionState.FAILED
 
 
