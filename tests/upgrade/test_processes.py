@@ -1,5 +1,6 @@
 """Process files and packed versions from every release keep their meaning."""
 
+import copy
 import json
 
 import pytest
@@ -13,11 +14,23 @@ from tests.upgrade import fixtures, releases, surface
 from tests.upgrade.scripts import extract_surface, record_state
 
 REGISTRY = discover(extensions=False)
+CORRECTED_EFFECTS = {("0.4.0", "as2.send"): "once"}
+"""The default effects that a release had wrong. Some AS2 servers store a resent message again."""
+
+
+def recorded_repositories(release: str) -> list[dict]:
+    """Return the repositories that a release recorded, with the corrected effects."""
+    repositories = copy.deepcopy(fixtures.recording(release)["processes"])
+    for repository in repositories:
+        for version in repository["versions"].values():
+            for step in version["effects"]:
+                step[2] = CORRECTED_EFFECTS.get((release, step[1]), step[2])
+    return repositories
 
 
 @pytest.mark.parametrize("release", releases.listed())
 def test_a_version_packed_by_a_release_opens_unchanged(release: str) -> None:
-    repositories = fixtures.recording(release)["processes"]
+    repositories = recorded_repositories(release)
     assert repositories
     for repository in repositories:
         settings = bytes.fromhex(repository["settings"])
@@ -33,7 +46,7 @@ def test_a_version_packed_by_a_release_opens_unchanged(release: str) -> None:
 @pytest.mark.parametrize("release", [name for name in releases.listed() if name != "0.1.0"])
 def test_the_files_of_a_release_pack_to_the_same_versions(release: str) -> None:
     """Applying an unchanged repository after an upgrade must not create new versions."""
-    repositories = fixtures.recording(release)["processes"]
+    repositories = recorded_repositories(release)
     assert repositories
     for repository in repositories:
         assert record_state.pack(repository["files"]) == repository

@@ -6,7 +6,7 @@ from typing import Final
 from xml.etree.ElementTree import Element
 
 from molecule.boomi.connectors import usage
-from molecule.boomi.data.operation_names import READS_BYTES, named_operations
+from molecule.boomi.data_operations import READS_BYTES, named_operations
 from molecule.boomi.export_reader import Component
 from molecule.boomi.translation import Translation
 from molecule.boomi.values import Values

@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element
 from molecule.boomi import java_regex, properties
 from molecule.boomi.connectors.binary_content import wants_bytes
 from molecule.boomi.data import pgp, splitting
-from molecule.boomi.data.operation_names import READS_BYTES, named_operations
+from molecule.boomi.data_operations import READS_BYTES, named_operations
 from molecule.boomi.scripts import process_scripts
 from molecule.boomi.translation import (
     CREDENTIAL_HINT,

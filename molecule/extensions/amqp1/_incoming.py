@@ -60,6 +60,7 @@ def _convert(payload: bytes, fallback_id: str, origin: Mapping[str, str]) -> Mes
         b"",
         facts,
         ordering_key=str(facts.get("group_id", "")),
+        source=next(iter(origin.values()), ""),
         came_at_ms=max(0, int(time_ms)) if isinstance(time_ms, Timestamp) else 0,
         has_place=False,
     )

@@ -140,7 +140,7 @@ class Receipt:
             reason = f"{agreement.partner_id} refused {message_id}: {self.disposition}. {self.text}"
             if _REPORTS_KNOWN_ID.search(f"{self.disposition} {self.text}"):
                 advice = "The partner already knows this Message-ID; ask whether it has the file"
-                return refused(f"{reason.strip()} {advice}", KNOWN_ID)
+                return refused(f"{reason.strip()} {advice}", "as2_duplicate")
             return refused(reason.strip(), "as2_rejected")
         # A partner may recognize a resent message by its ID, without opening it.
         is_duplicate = "duplicate" in self.disposition.lower()

@@ -386,7 +386,11 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "as2_no_receipt": (
         "no valid asynchronous receipt arrived",
-        "check that the partner can reach `receipt_url`, then retry the execution",
+        "check that the partner can reach `receipt_url`, and ask whether it has the message",
+    ),
+    "as2_duplicate": (
+        "the partner already knows the Message-ID, and may have processed the message",
+        "ask the partner whether it has the message",
     ),
     "as2_certificate": (
         "an AS2 certificate or key is unreadable, expired or not yet valid",

@@ -113,8 +113,9 @@ class TestAmqp1(kit.Conformance):
         yield kit.Duplicate(await consumed(*[message(message_id="m")] * 2))
 
     async def order(self):
-        context = await consumed(*(message(body, group_id="order-7") for body in (b"1", b"2")))
-        yield kit.Order(context.cluster, [1, 2])
+        for group in ("order-7", None):
+            context = await consumed(*(message(body, group_id=group) for body in (b"1", b"2")))
+            yield kit.Order(context.cluster, [1, 2])
 
 
 @pytest.mark.parametrize(

@@ -36,17 +36,22 @@ class Station(testing.FakeTriggerContext):
         *_, last = self.cluster.executions.values()
         return last.documents[0].properties["trigger"]["message"]
 
-    async def send(self, value=BINARY, key="e1/it/0", call=(), **fields):
-        async def read(name):
-            return self.cluster.progress(shared_group(self.environment, name)).name
+    async def read_shared_group(self, name):
+        return self.cluster.progress(shared_group(self.environment, name)).name
 
+    async def send(self, value=BINARY, key="e1/it/0", call=(), **fields):
         async def fetch(part):
             return self.cluster.parts[part]
 
         config = json.dumps({"type": "as2.send", "connection": "c", **fields}, ensure_ascii=False)
         step = testing.make_step(config).component
         request = step.prepare(testing.make_document(value), testing.make_context())
-        call = replace(testing.make_call(key), read_shared_group=read, fetch=fetch, **dict(call))
+        call = replace(
+            testing.make_call(key),
+            read_shared_group=self.read_shared_group,
+            fetch=fetch,
+            **dict(call),
+        )
         async with asyncio.timeout(60):
             reply = await perform_all(
                 step, self.client, request, call, lambda _: asyncio.sleep(0.02)
