@@ -72,6 +72,7 @@ from molecule.triggers.watch.folder_scanner import (
     OpenFile,
     StableFile,
     WatchedFolder,
+    equals_newest,
 )
 from molecule.triggers.watch.grown_files import Readings, unchanged_records
 from molecule.triggers.watch.markers import Markers
@@ -169,7 +170,7 @@ class _Watch:
     locked: set[str] = field(default_factory=set)
     """The digests of the finished files whose lock was reported."""
     latest: str = ""
-    """The digest of the last file that was not a duplicate."""
+    """The digest of the last file that was not a duplicate; empty after a restart."""
     set_aside: set[str] = field(default_factory=set)
     """The digests of the duplicates in progress that may have been meant to undo a later file."""
 
@@ -472,10 +473,15 @@ class FileTrigger(ABC):
             await context.submit((), reading.record(closed=True))
         elif context.duplicate_count == duplicates_before or (await context.group(group)).accepted:
             watch.latest = file.digest
-        elif self._if_duplicate == "set_aside" and file.digest != watch.latest:
+        elif self._if_duplicate == "set_aside" and not await self._repeats_latest(watch, file):
             watch.set_aside.add(file.digest)
             context.report_warning(f"{file.display_name}: {_DUPLICATE}")
         return True
+
+    async def _repeats_latest(self, watch: _Watch, file: StableFile) -> bool:
+        if watch.latest:
+            return file.digest == watch.latest
+        return await equals_newest(watch.scanner.folder, self._after["completed"], file)
 
     async def _reject_file(self, context: TriggerContext, file: StableFile, reason: str) -> None:
         """Record a dead letter for a file of which nothing can be submitted."""

@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import BinaryIO, Final, Protocol, Self
 
 from molecule.connectors.support.lenient_utf8 import escape_invalid_bytes
-from molecule.model.errors import StorageFull
+from molecule.model.errors import NotFound, StorageFull
 from molecule.triggers.watch.encrypted_copy import EncryptedCopy
 
 _CHUNK_BYTES: Final = 256 * 1024
@@ -266,6 +266,19 @@ async def digest_at(folder: WatchedFolder, name: str) -> str:
             return await asyncio.to_thread(_digest, _chunks(file))
     except (FileNotFoundError, PermissionError, FileTooLarge):
         return ""
+
+
+async def equals_newest(folder: WatchedFolder, subfolder: str, file: StableFile) -> bool:
+    """Return whether the newest file in `subfolder` is known to have the content of `file`."""
+    subfolder = subfolder.strip("/")
+    with contextlib.suppress(NotFound, OSError):
+        versions = await folder.files(subfolder)
+        newest_ms = max((version.came_at_ms for version in versions.values()), default=0)
+        for name, version in versions.items():
+            is_candidate = (version.came_at_ms, version.size) == (newest_ms, file.version.size)
+            if is_candidate and await digest_at(folder, f"{subfolder}/{name}") == file.digest:
+                return True
+    return False
 
 
 def _chunks(file: BinaryIO, size: int = sys.maxsize) -> Iterator[bytes]:

@@ -1,5 +1,6 @@
 """A watcher reruns the failed part of a file that arrives again, and reports reader warnings."""
 
+import os
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -8,6 +9,7 @@ import pytest
 
 from molecule.component.formats import reading
 from molecule.triggers.watch import file_trigger
+from molecule.triggers.watch.folder_scanner import FileVersion
 from tests.components.trigger_fakes import Cluster, Context, Idle
 from tests.components.triggers.test_file_watch import a_trigger, live, names
 
@@ -64,3 +66,16 @@ async def test_a_file_that_restores_earlier_content(tmp_path, per, fields, price
     assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
     assert context.duplicate_count == 3 - len(prices)
     assert ("flights-2.csv: was not processed" in str(context.warnings)) == (folder == "failed")
+
+
+@pytest.mark.parametrize(("price", "folder"), [("9", "failed"), ("4", "done")])
+async def test_a_restarted_trigger_finds_the_latest_file(tmp_path, monkeypatch, price, folder):
+    # A test can set the modification time, but not the time of arrival.
+    monkeypatch.setattr(FileVersion, "came_at_ms", property(lambda version: version.modified_ns))
+    cluster = Cluster(finished=True)
+    for number, each in enumerate(("9", "4", price)):
+        file = tmp_path / f"flights-{number}.csv"
+        file.write_text(f"sku,price\nA,{each}\n")
+        os.utime(file, (number, number))
+        await live(tmp_path, cluster)
+    assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
