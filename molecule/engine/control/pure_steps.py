@@ -25,7 +25,7 @@ from molecule.engine.protocol.events import SELECTED, BatchesRan, BatchOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, StepNote
 from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.frames import Batched, Sequence
+from molecule.engine.state.frames import Batched, Branches, Paths, Sequence, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
 
@@ -53,7 +53,7 @@ def carry(run: Run, sequence: Sequence, node: StepNode) -> Literal["", "start", 
     if not (run.facts.has_key_sets and getattr(node.component, "carries_state", False)):
         return ""
     block = sequence.parent
-    while block is not None and block.node.spec.per not in ("block:each", "block:rounds"):
+    while isinstance(block, Paths | Try | Branches):
         block = block.sequence.parent
     if block is not None or run.facts.part_of:
         return ""  # Each iteration has a state of its own.

@@ -280,11 +280,21 @@ def _weigh_titles(tables: Sequence[Candidate]) -> list[Candidate]:
     for titled in (item for item in tables if item.start and item.fit >= _FIT_MIN):
         line = titled.rows[titled.start][0]
         for plain in (item for item in tables if not item.start):
-            if not _fit([row for row in plain.data if row[0] == line], plain.width):
+            others = [row for row in plain.data if row[0] != line]
+            if _fit(others, plain.width) > 1 / 2 and _is_split_row(titled, plain):
+                losers.append(titled)
+            elif not _fit([row for row in plain.data if row[0] == line], plain.width):
                 losers.append(plain)
             elif titled.is_outweighed and plain.fit > 1 / 2:
                 losers.append(titled)
     return [item for item in tables if item not in losers] or list(tables)
+
+
+def _is_split_row(titled: Candidate, plain: Candidate) -> bool:
+    """Return whether the later header is a row of `plain` that was split at a decimal comma."""
+    line = titled.rows[titled.start][0]
+    fields = [text for row in plain.data if row[0] == line and len(row[2]) > 1 for text in row[2]]
+    return any(titled.dialect.delimiter in text and is_number_or_date(text) for text in fields)
 
 
 def _is_table(candidate: Candidate) -> bool:

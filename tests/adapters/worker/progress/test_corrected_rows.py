@@ -52,3 +52,10 @@ def test_a_line_of_a_watched_file_is_not_taken_for_the_whole_file():
     check_redrive(a_process("steps: [{id: send, type: target.tell}]").definition, request)
     with pytest.raises(Conflict, match="for its whole list: sum"):
         check_redrive(a_process(f"steps: [{TOTAL}]").definition, request)
+
+
+async def test_a_bad_line_with_a_decimal_comma_is_not_taken_for_the_header():
+    text = "id;name;amount\n1;Al;1,5\n2;Bo\n3;Cy;2,5\n4;Di;3,5;x\n5;Ed;4,5\n6;Fa;5,5\n"
+    outcome = await LoadHistory().load(f"steps: [{SPLIT}]", {}, text).outcome()
+    assert [row["amount"] for row in outcome.values] == ["1,5", "2,5", "4,5", "5,5"]
+    assert [letter.value for letter, *_ in outcome.dead_letters] == ["2;Bo", "4;Di;3,5;x"]
