@@ -1,5 +1,7 @@
 """The conformance rules that all brokers test alike. Each adapter is next to its server fixture."""
 
+from abc import abstractmethod
+
 from molecule.expression.names import Names
 from molecule.sdk import testing as kit
 from tests.connectors.consuming import a_trigger, running_trigger
@@ -11,9 +13,9 @@ WRONG_PASSWORD = "a-wrong-word"
 class BrokerConformance(kit.Conformance):
     """A subclass defines `route`, and the fixture `rejected`: a client with a wrong password."""
 
+    @abstractmethod
     async def route(self, name):
         """Prepare a destination. Return its fields for a publish step and for a trigger."""
-        raise NotImplementedError
 
     def step(self, fields):
         return f"{{type: {self.connectors[0]}.publish, connection: b, {fields}}}"

@@ -428,6 +428,7 @@ async def test_a_replaced_table_stops_the_trigger_until_it_is_published(capture)
     assert "public.orders was dropped or renamed" in capture.context.warnings[0]
     error = await capture.error("ALTER TABLE o2 RENAME TO orders", insert(1, 1))
     assert 'ALTER PUBLICATION "shop" ADD TABLE public.orders' in error
+    assert "public.orders was replaced" in capture.context.gaps[0]
     await capture.poll("ALTER PUBLICATION shop ADD TABLE orders", insert(2, 2))
     assert capture.ids() == [2]
     assert "some of its rows may be missing" in capture.context.warnings[0]

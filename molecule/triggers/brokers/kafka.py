@@ -15,11 +15,11 @@ from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.kafka.connector import Kafka
+from molecule.connectors.kafka.gaps import GapDetector
 from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
-from molecule.triggers.brokers.kafka_gaps import GapDetector
 from molecule.triggers.messages import (
     ACROSS_FAILOVER,
     ERRORS,

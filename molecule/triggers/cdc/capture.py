@@ -79,6 +79,8 @@ class Capture:
         except StepError as error:
             if error.error_code == "slot_lost":
                 self._report_gap(error.message)
+            elif error.error_code == "table_replaced":
+                self._context.report_gap(error.message)
             raise
 
     def _report_gap(self, cause: str) -> None:

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 from aiokafka.structs import ConsumerRecord, TopicPartition
 
+from molecule.connectors.kafka.gaps import GapDetector
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.triggers.brokers.kafka_gaps import GapDetector
 from tests.components.builders import a_client, a_context, a_document, a_step
 from tests.components.faults import faults_of
 from tests.components.trigger_fakes import Cluster, Context

@@ -43,7 +43,12 @@ async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
         )
         if name == "n2":
             health = w.TriggerHealth(
-                failures=2, lag=9, lags_since_ms=node.at_ms - S, succeeded_at_ms=5 * S
+                failures=2,
+                lag=9,
+                lags_since_ms=node.at_ms - S,
+                succeeded_at_ms=5 * S,
+                gap_messages=20,
+                gap_at_ms=node.at_ms,
             )
             held = p.Heartbeat.HeldTrigger(
                 environment=ENVIRONMENT,
@@ -56,6 +61,7 @@ async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
     assert watched.figure("trigger_moves_total", process="files") == 1
     assert watched.figure("trigger_state", process="files", state="failing") == 1
     assert watched.figure("trigger_failures", process="files") == 2
+    assert watched.figure("trigger_gap_messages", process="files") == 20
     assert watched.figure("trigger_lag_messages", process="files") == 9
     assert watched.figure("trigger_lag_seconds", process="files") == 1
     assert watched.figure("trigger_last_success_timestamp_seconds", process="files") == 5
