@@ -82,6 +82,11 @@ class Warehouse:
         gap = self.rows_each // self.bad_each
         return number % gap == gap // 2
 
+    @property
+    def marked_sale(self) -> int:
+        """The id of a bad row in the file, whose customer has a unique name."""
+        return next(filter(self.is_bad, range(self.rows_each // 3, self.rows_each)))
+
     async def fill(self) -> None:
         """Create the file, the shop's orders and the empty warehouse tables."""
         await self.server.run("CREATE DATABASE shop", "CREATE DATABASE warehouse")
@@ -96,13 +101,15 @@ class Warehouse:
             file.writelines(self._lines())
 
     def _lines(self) -> Iterator[str]:
+        marked = self.marked_sale
         for n in range(self.rows_each):
             price, quantity = f"{n % 9973 // 100}.{n % 9973 % 100:02}", str(1 + n % 5)
             if self.is_bad(n):
                 # One kind fails in the map, and the other in the database.
                 is_first_kind = n // (self.rows_each // self.bad_each) % 2
                 price, quantity = ("n/a", quantity) if is_first_kind else (price, "0")
-            yield f"{n},Zoë {n % 977},{quantity},{price},2026-01-{1 + n % 28:02}\n"
+            customer = warehouse_records.MARKER if n == marked else f"Zoë {n % 977}"
+            yield f"{n},{customer},{quantity},{price},2026-01-{1 + n % 28:02}\n"
 
     def expected(self, *tables: str) -> tuple[int, int, int]:
         """Calculate the checksum of these tables from the formulas that generated the rows."""
@@ -213,4 +220,8 @@ async def run_scenario(
     assert await _rejected(cluster, loads, each) == bad, "the dead letters must be the bad rows"
     traced = await warehouse_records.check_traces(cluster, systems.server, loads, each)
     log(f"the traces of {traced:,} random rows match their sources, tables and dead letters")
+    await warehouse_records.check_balances(cluster, systems.server, loads, each)
+    log("the balance of each load equals the warehouse's own counts")
+    await warehouse_records.check_erasure(cluster, environment, loads, systems.marked_sale)
+    log(f"erased sale {systems.marked_sale} from every node, and no other row changed")
     log(f"all checksums match {expected[0]:,} rows, each written once; {len(bad):,} dead letters")
