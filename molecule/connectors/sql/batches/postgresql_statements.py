@@ -71,7 +71,8 @@ UPDATE_OR_INSERT: Final = """
     ), "the skipped" AS MATERIALIZED (
         SELECT "the given"."its place", bool_and({unchanged}) AS "is unchanged"
         FROM "the given" JOIN {table} AS "the kept" ON {same}
-        WHERE {may_skip} AND (
+        WHERE {may_skip}
+        AND (SELECT count(*) FROM "the done") < (SELECT count(*) FROM "the given") AND (
             (SELECT jsonb_object_agg("its place", true) FROM "the done") ? "its place"::text
         ) IS NOT TRUE GROUP BY 1
     ), "the added" AS (

@@ -64,11 +64,10 @@ def _outer_order(tokens: list[str]) -> str:
 
 def _result_column(term: list[str], selected: list[list[str]]) -> str | None:
     """Return the name or position under which the result has a column such as `o.id`."""
-    is_column = term and all(map(_NAME.fullmatch, term[::2])) and set(term[1::2]) <= {"."}
-    if not is_column:
+    if not _is_column(term):
         return None
     wanted, items = _folded(term), list(map(_folded, selected))
-    if term[0].isdecimal() or any(item[-1:] == wanted for item in items):
+    if term[0].isdecimal() or any(_folded(item[-1:]) == wanted for item in filter(_has_name, selected)):
         return term[0]
     for item, written in zip(items, selected, strict=True):
         if item in (wanted, wanted[-1:], ["*"], [*wanted[:-1], "*"]):
@@ -76,6 +75,15 @@ def _result_column(term: list[str], selected: list[list[str]]) -> str | None:
         if item[:-1] in (wanted, [*wanted, "as"]) and _NAME.fullmatch(written[-1]):
             return written[-1]
     return None
+
+
+def _is_column(tokens: list[str]) -> bool:
+    return bool(tokens) and all(map(_NAME.fullmatch, tokens[::2])) and set(tokens[1::2]) <= {"."}
+
+
+def _has_name(item: list[str]) -> bool:
+    """Return whether a selected item ends in its name, unlike `a + b`."""
+    return _is_column(item) or any(one == ")" or _NAME.fullmatch(one) for one in item[-2:-1])
 
 
 def _folded(tokens: list[str]) -> list[str]:

@@ -40,12 +40,14 @@ if TYPE_CHECKING:
 _ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable"}
 _IDLE_TIMEOUT_MS: Final = 10_000
 """How long a transaction may be idle before the server aborts it."""
-_COLUMNS: Final = """
+_UPDATE_TRIGGER: Final = "EXISTS (SELECT FROM pg_trigger WHERE tgrelid = {}.oid AND tgtype&19 = 19)"
+"""Whether a table has a trigger BEFORE UPDATE FOR EACH ROW."""
+_COLUMNS: Final = f"""
     SELECT attname, atttypid, atttypmod, (
         SELECT ARRAY[
-            relhasrules OR relrowsecurity OR relkind = 'r' AND relhassubclass OR EXISTS (
-                SELECT FROM pg_trigger WHERE tgtype & 19 = 19 -- BEFORE UPDATE FOR EACH ROW
-                AND tgrelid = ANY(t.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(t.oid)))
+            relhasrules OR relrowsecurity OR {_UPDATE_TRIGGER.format("t")} OR EXISTS (
+                SELECT FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid WHERE inhparent = t.oid
+                    AND (c.relhassubclass OR c.relhastriggers AND {_UPDATE_TRIGGER.format("c")})
             ),
             relkind = 'r' AND relhassubclass,
             EXISTS (SELECT FROM pg_rewrite WHERE ev_class = t.oid AND ev_type <> '1'),
@@ -55,7 +57,7 @@ _COLUMNS: Final = """
     ) FROM pg_attribute
     WHERE attrelid = to_regclass(:name) AND attnum > 0 AND NOT attisdropped
     ORDER BY attnum
-"""
+"""  # noqa: S608 - constants
 _UNNAMED_STATEMENTS: Final = {
     "statement_cache_size": 0,
     "prepared_statement_cache_size": 0,
