@@ -187,6 +187,7 @@ class ScriptedServer(socketserver.ThreadingTCPServer):
         defaults = {words: [("rows", ["got"], [[value]])] for words, value in BASICS.items()}
         script = self.script | defaults | {"SELECT ": [("rows", ["one"], [[1]])]}
         items = next((items for words, items in script.items() if words in sql), [])
+        items = items() if callable(items) else items
         _, asks, name = sql.partition("SELECT @@ROWCOUNT AS ")
         if asks and items[-1][0] == "count":
             return [*items, ("rows", [name], [[items[-1][1]]])]

@@ -127,3 +127,30 @@ async def test_a_cursor_fits_datetime_and_a_query_with_a_cte_and_an_order(server
         f'{cte} SELECT * FROM ( SELECT id, at FROM c ) changed WHERE changed."at" >= @P1 '
         'OR changed."at" IS NULL ORDER BY at OPTION (FAST 1)'
     )
+
+
+async def test_a_table_is_created_and_a_column_is_added(server, client):
+    def columns():
+        created = [["id", "nvarchar(450)"], ["on %", "bit"]] * len(server.containing("CREATE"))
+        added = [["tags", "nvarchar"]] * len(server.containing("ALTER"))
+        return [("rows", ["name", "kind"], created + added)]
+
+    server.script |= {"sys.columns": columns, "INSERT": [("count", 1)], "UPDATE": [("count", 0)]}
+    fields = {"table": "t", "match": "id", "create": True, "new_columns": "add"}
+    await step(client, "upsert", {"id": "a", "on %": True}, **fields)
+    await step(client, "upsert", {"id": "b", "tags": [1]}, **fields)
+    created, added = (sql for sql, _ in server.containing("TABLE [t]"))
+    assert created == (
+        "CREATE TABLE [t] ([id] NVARCHAR(450) COLLATE Latin1_General_100_BIN2 NOT NULL, "
+        "[on %] BIT NULL, PRIMARY KEY ([id]))"
+    )
+    assert added == "ALTER TABLE [t] ADD [tags] NVARCHAR(MAX) NULL"
+    assert [values for _, values in server.containing("INSERT")] == [["a", 1], ["b", "[1]"]]
+    async with refused("7 is not a boolean"):
+        await step(client, "upsert", {"id": "c", "on %": 7}, **fields)
+
+
+async def test_a_percent_sign_arrives_unchanged(server, client):
+    await query(client, "SELECT 7 % 2 FROM [t]")
+    await query(client, "SELECT :n % 2 FROM [t]", n=7)
+    assert [sql.count("%") for sql, _ in server.containing("[t]")] == [1, 1]

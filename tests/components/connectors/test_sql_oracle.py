@@ -254,6 +254,24 @@ def test_a_wrapped_error_is_classified_by_its_cause(message, code) -> None:
     assert classify_error(oracledb.DatabaseError(message), committing=True).error_code == code
 
 
+async def test_a_table_is_created_although_another_writer_is_first(monkeypatch) -> None:
+    def racing(statement: str, values: Any) -> Any:
+        if statement.startswith("CREATE"):
+            return oracledb.DatabaseError(_told(955, "ORA-00955"))
+        is_missing = "LATE" in str(values) and not database.sent_with_prefix("CREATE")
+        return [] if is_missing else answers(statement, values)
+
+    client, database = await a_database(monkeypatch, racing)
+    await performed(client, f"{UPSERT}    create: true", {"flight": "A", "minutes": 1})
+    await client.close()
+    (created,) = database.sent_with_prefix("CREATE")
+    assert created == (
+        'CREATE TABLE "LATE" ("FLIGHT" VARCHAR2(450 CHAR), "MINUTES" NUMBER(19), '
+        'PRIMARY KEY ("FLIGHT"))'
+    )
+    assert len(database.sent_with_prefix('INSERT INTO "LATE"')) == 1
+
+
 def _told(code: int, name: str) -> Any:
     """As the driver tells it."""
     return type("Told", (), {"code": code, "full_code": name, "__str__": lambda self: name})()

@@ -13,6 +13,7 @@ from molecule.connectors.sql.dialects.oracle.dialect import Oracle
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
+from molecule.connectors.sql.schema.fixed_type_editors import OracleEditor, SqlServerEditor
 from molecule.connectors.sql.schema.mysql_editor import MysqlEditor
 from molecule.connectors.sql.schema.postgresql_editor import PostgresqlEditor
 from molecule.connectors.sql.schema.sqlite_editor import SqliteEditor
@@ -29,4 +30,6 @@ EDITORS: Final[Mapping[type[Dialect], type[TableEditor]]] = {
     Postgresql: PostgresqlEditor,
     Mysql: MysqlEditor,
     Sqlite: SqliteEditor,
+    Oracle: OracleEditor,
+    SqlServer: SqlServerEditor,
 }

@@ -23,7 +23,6 @@ from molecule.connectors.sql.dialects.base import (
     ColumnType,
     check_table_name,
     split_table_name,
-    statement_error,
 )
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.column_types import Guess, combine
@@ -140,11 +139,11 @@ class TargetTable:
         dialect = client.dialect
         if not self.creates and self.new_columns != "add":
             return _Plan(await dialect.read_columns(connection, self.name) if self.name else {})
-        editor = EDITORS[type(dialect)](connection, self.name) if type(dialect) in EDITORS else None
-        if editor is not None and editor.excludes_writers:
+        editor = EDITORS[type(dialect)](connection, self.name)
+        if editor.excludes_writers:
             await dialect.lock_row(connection, self._lock)
         plan = _Plan(await dialect.read_columns(connection, self.name), editor)
-        if editor is not None and plan.columns:
+        if plan.columns:
             plan.own = await editor.own_types()
         if plan.columns or self.creates:
             await tables.computed(len(rows), partial(self._add_changes, plan, rows, _load_of(call)))
@@ -202,13 +201,7 @@ class TargetTable:
             async with client.write_transaction(call) as connection:
                 await client.dialect.lock_row(connection, self._lock)
                 plan = await self._plan(client, connection, call, rows)
-                if plan.editor is None:
-                    raise statement_error(
-                        f"table {self.name} or some of its columns do not exist, and `create` and "
-                        "`new_columns: add` need PostgreSQL, MariaDB, MySQL or SQLite; change the "
-                        "table yourself"
-                    )
-                yield plan.editor, plan
+                yield EDITORS[type(client.dialect)](connection, self.name), plan
         except StepError as error:
             if error.error_class is ErrorClass.TRANSIENT_UNKNOWN:  # No row was sent.
                 raise StepError(
@@ -238,7 +231,7 @@ def rows_of(body: Any, types: FieldTypes) -> Rows:
 
 def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
     """Explain why a step that widens columns has left the column of a refused value as it is."""
-    if plan.editor is None:
+    if plan.editor is None or not plan.editor.can_widen:
         return error
     if refused := refused_rows(error):
         return refuse_rows({row: _with_widening_fix(one, plan) for row, one in refused.items()})

@@ -42,6 +42,8 @@ class ColumnTypes:
     dates: AbstractSet[str] = _NONE
     booleans: AbstractSet[str] = _NONE
     json_types: AbstractSet[str] = _NONE
+    long_texts: AbstractSet[str] = _NONE
+    """Types without a length, which store an object or a list as JSON."""
 
     def numbers(self) -> AbstractSet[str]:
         """Return all numeric types."""
@@ -54,7 +56,8 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
     Raises a data error that names the field.
     """
     kind = _MODIFIERS.sub("", declared)
-    if kind in kinds.json_types and value is not None:
+    is_structured = declared in kinds.long_texts and isinstance(value, dict | list)
+    if is_structured or (kind in kinds.json_types and value is not None):
         return json_text(name, value)
     value = check_storable(name, restore_bytes(value) if kind in kinds.binaries else value)
     if value is None or isinstance(value, bytes):

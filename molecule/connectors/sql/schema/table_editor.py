@@ -23,6 +23,9 @@ class TableEditor(ABC):
     """Whether two columns may differ only in case."""
     excludes_writers: ClassVar[bool] = False
     """Whether writers must hold the table's lock, because a concurrent change would deadlock."""
+    can_widen: ClassVar[bool] = True
+    create_command: ClassVar[str] = "CREATE TABLE IF NOT EXISTS"
+    add_command: ClassVar[str] = "ADD COLUMN"
     table_options: ClassVar[str] = ""
 
     @abstractmethod
@@ -42,15 +45,18 @@ class TableEditor(ABC):
         parts = [self.definition(name, type_, key) for name, type_ in types.items()]
         if key:
             parts.append(f"PRIMARY KEY ({self.quoted(*key)})")
-        await self.connection.exec_driver_sql(
-            f"CREATE TABLE IF NOT EXISTS {self.target} ({', '.join(parts)}){self.table_options}"
+        await self._define(
+            f"{self.create_command} {self.target} ({', '.join(parts)}){self.table_options}"
         )
 
     async def add(self, name: str, type_: OwnType) -> None:
         """Add a nullable column."""
-        await self.connection.exec_driver_sql(
-            f"ALTER TABLE {self.target} ADD COLUMN {self.definition(name, type_)}"
+        await self._define(
+            f"ALTER TABLE {self.target} {self.add_command} {self.definition(name, type_)}"
         )
+
+    async def _define(self, statement: str) -> None:
+        await self.connection.exec_driver_sql(statement)
 
     async def has_value(self, name: str, condition: str) -> bool:
         """Return whether any value of a column satisfies the SQL that follows its name."""

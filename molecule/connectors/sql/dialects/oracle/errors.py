@@ -12,6 +12,7 @@ from molecule.model.errors import StepError
 
 DUPLICATE: Final = 1
 NAME_TAKEN: Final = 955
+COLUMN_EXISTS: Final = 1430
 READ_ONLY: Final = 16000
 
 _ROLLED_BACK: Final = frozenset({60, 8177})

@@ -25,6 +25,7 @@ _COLUMN_TYPES: Final = ColumnTypes(
     binaries=frozenset({"raw", "long raw", "blob"}),
     booleans=frozenset({"boolean"}),
     json_types=frozenset({"json", "vector"}),
+    long_texts=frozenset({"clob", "nclob"}),
 )
 _NOT_FINITE: Final = ("NaN", "Infinity", "-Infinity")
 _YEARS_AND_MONTHS: Final = re.compile(r"P(?:(-?\d{1,9})Y)?(?:(-?\d{1,9})M)?(?:T0S)?")

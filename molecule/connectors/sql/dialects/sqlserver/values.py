@@ -31,13 +31,17 @@ _COLUMN_TYPES: Final = ColumnTypes(
     binaries=frozenset({"binary", "varbinary", "image", "timestamp"}),
     dates=frozenset({"date"}),
     json_types=frozenset({"json"}),
+    long_texts=frozenset({"nvarchar"}),
 )
 _SIZED_TYPES: Final = ("char", "varchar", "nchar", "nvarchar", "binary", "varbinary")
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
     """Convert a value for the lower-case column type `declared`, or raise a data error."""
-    return value_conversion.column_value(name, value, declared, _COLUMN_TYPES)
+    converted = value_conversion.column_value(name, value, declared, _COLUMN_TYPES)
+    if declared == "bit" and converted not in (None, 0, 1, -1):  # The server would store 1.
+        raise mismatch(name, f"{converted!r} is not a boolean", declared)
+    return converted
 
 
 def argument_value(name: str, value: Any, declared: str) -> Any:
