@@ -36,11 +36,11 @@ def write(request, target, monkeypatch):
         if flow.facts.path == "write":
             receipts.append(reply.receipt)
 
-    async def run(config, given):
+    async def run(config, given, rejected=0):
         receipts.clear()
         if request.param == "batched":
             load = target.load(config, given, limits=Limits(batch_rows=17))
-            assert not (await load.outcome()).dead_letters
+            assert len((await load.outcome()).dead_letters) == rejected
         else:
             async with opened(target.settings) as client:
                 for number, row in enumerate(given):
@@ -149,3 +149,17 @@ async def test_an_upsert_through_a_view_inserts_each_row_once(target, write):
     upsert = "type: sql.upsert, table: v, match: id"
     assert await write(upsert, rows(range(10)) + rows(range(10), 2)) is None
     assert await target.run("SELECT count(*), min(n) FROM t") == [(10, 2)]
+
+
+@pytest.mark.parametrize("write", ["batched"], indirect=True)
+async def test_a_refused_row_is_not_counted_as_sent(write):
+    given = rows(range(9)) + rows([9], -1) + rows(range(10, 20))
+    for config in (INSERT, UPSERT, EXECUTE % OWN_INSERT):
+        assert await write(f"{config}, on_error: dead_letter", given, 1) == Receipt(19, 19)
+
+
+@only("sqlite")
+async def test_duplicates_that_the_table_ignores_are_skipped(target, write):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id integer UNIQUE ON CONFLICT IGNORE, n integer)")
+    assert await write(INSERT, rows([*range(15), *range(5)])) == Receipt(20, 15, 5)

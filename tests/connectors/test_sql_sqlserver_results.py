@@ -9,6 +9,7 @@ from molecule.model.effect import ErrorClass
 from tests.components import scripted_sqlserver
 from tests.components.builders import performed
 from tests.connectors.sql_steps import execute, opened, query, refused, step
+from tests.connectors.test_sql_batches import Target
 from tests.connectors.test_sql_incremental import Source
 
 mssql_python = pytest.importorskip("mssql_python", reason="the extra sqlserver is not installed")
@@ -154,3 +155,14 @@ async def test_a_percent_sign_arrives_unchanged(server, client):
     await query(client, "SELECT 7 % 2 FROM [t]")
     await query(client, "SELECT :n % 2 FROM [t]", n=7)
     assert [sql.count("%") for sql, _ in server.containing("[t]")] == [1, 1]
+
+
+async def test_a_late_error_fails_a_batch(server, tmp_path):
+    server.script["SELECT molecule_effects"] = [("rows", ["effect_key"], [])]
+    server.script["INSERT INTO molecule"] = [("count", 1)]
+    server.script["molecule_answers"] = [("rows", ["answer"], [])]
+    target, rows = Target((server.settings, None), tmp_path), [{"id": n} for n in range(1_500)]
+    for results, state in (([], "COMPLETED"), (REFUSAL, "FAILED")):
+        server.script["[t]"] = [("count", 1), *results]
+        load = target.load("type: sql.insert, table: t, exactly_once: true", rows)
+        assert (await load.outcome()).state.upper() == state

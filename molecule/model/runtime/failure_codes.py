@@ -547,6 +547,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         ),
         "remove COMMIT, CREATE and DROP from the procedure, and check what it changed",
     ),
+    "native_encryption": (
+        "the Oracle server requires Native Network Encryption, which the driver lacks",
+        "connect to a TLS (TCPS) listener of the database, with `tls: verify`",
+    ),
     "missing_library": (
         "a library required by a format or connection is not installed on the node",
         "install the extra named in the message on every node, then retry",

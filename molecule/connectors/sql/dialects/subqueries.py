@@ -67,7 +67,9 @@ def _result_column(term: list[str], selected: list[list[str]]) -> str | None:
     if not _is_column(term):
         return None
     wanted, items = _folded(term), list(map(_folded, selected))
-    if term[0].isdecimal() or any(_folded(item[-1:]) == wanted for item in filter(_has_name, selected)):
+    if term[0].isdecimal() or any(
+        _folded(item[-1:]) == wanted for item in filter(_has_name, selected)
+    ):
         return term[0]
     for item, written in zip(items, selected, strict=True):
         if item in (wanted, wanted[-1:], ["*"], [*wanted[:-1], "*"]):

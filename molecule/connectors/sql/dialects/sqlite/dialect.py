@@ -154,7 +154,7 @@ class Sqlite(Dialect):
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the declared type of each column, in upper case."""
         schema, name = split_table_name(table)
-        rows = (await connection.exec_driver_sql(_COLUMNS, (name, name, schema))).all()
+        rows: Any = (await connection.exec_driver_sql(_COLUMNS, (name, name, schema))).all()
         kinds = (rows[0][2] or "") if rows else ""
         Interception(
             may_skip_updates="trigger" in kinds,
