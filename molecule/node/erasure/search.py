@@ -12,6 +12,7 @@ from molecule.cluster.handlers.data import erasure_commands
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, LetterId
+from molecule.model.runtime.journal_rows import link_of
 from molecule.node.erasure import coverage, design_data, shared_data
 from molecule.node.erasure.dead_letters import DeadLetterSearch
 from molecule.node.erasure.execution_payloads import INPUT
@@ -50,6 +51,10 @@ class Search:
         """The executions whose first document has the key."""
         self._families: dict[str, Family] = {}
         """By origin, the executions that this run searches by record."""
+        self._items: set[str] = set()
+        """The links of the queue items that were made from one of the person's records."""
+        self._dispatched: set[str] = set()
+        """The executions that were dispatched with one of the person's records."""
         self._searched_again: set[str] = set()
         self._examined: set[str] = set()
 
@@ -82,7 +87,7 @@ class Search:
             findings += [each async for each in letters]
         findings += [each async for each in self._related()]
         if self.subject.key_value:
-            findings += await shared_data.search(self._sources, self.subject)
+            findings += await shared_data.search(self._sources, self.subject, self._items)
             findings += [each async for each in design_data.search(self._sources, self.subject)]
         if is_first:
             self._note_binary_content()
@@ -138,6 +143,7 @@ class Search:
             self.shared.difference_update(members)
             return
         family = await self._contents.read(members, self._keyed)
+        await self._note_handovers(family)
         if await self._is_own(family, member.origin):
             self.known.update(members)
             self.shared.difference_update(members)
@@ -147,10 +153,21 @@ class Search:
             self.known.difference_update(members)
             self.shared.update(members)
 
+    async def _note_handovers(self, family: Family) -> None:
+        """Follow the records to other executions, which may have received them without the key."""
+        for name, ids in family.ids.items():
+            for link in ids.handovers:
+                if child := link.get("execution"):
+                    self._dispatched.add(child)
+                    self.related.add(child)
+                else:
+                    self._items.add(item := link_of(name, link.get("effect_key", "")))
+                    self.related.update(await self._sources.store.records.receivers(item))
+
     async def _is_own(self, family: Family, origin: str) -> bool:
         members, first = family.members, family.rewrites.get(origin)
         # A redrive has the keys of its origin, whichever document it carries.
-        is_keyed = any(
+        is_keyed = origin in self._dispatched or any(
             one.id in self._keyed and (one.id == origin or not one.begins_at)
             for one in members.values()
         )

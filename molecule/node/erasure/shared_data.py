@@ -1,7 +1,7 @@
 """Search the data that belongs to no execution: tables, queues and the cluster's own records."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator
+from collections.abc import AsyncIterator, Container, Iterable, Iterator
 from typing import Final, TypeVar
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -9,7 +9,7 @@ from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
 from molecule.node.erasure.sources import Sources
-from molecule.node.erasure.subject import Match, Subject
+from molecule.node.erasure.subject import Match, Subject, scalar_fields
 from molecule.wire.v1 import commands_pb2 as c
 
 _T = TypeVar("_T")
@@ -24,12 +24,12 @@ async def paced(values: Iterable[_T]) -> AsyncIterator[_T]:
         yield value
 
 
-async def search(sources: Sources, subject: Subject) -> list[Finding]:
-    """Return the shared data that contains the subject's business key."""
+async def search(sources: Sources, subject: Subject, links: Container[str]) -> list[Finding]:
+    """Return the shared data that contains the subject's key, and the items with `links`."""
     state = sources.state()
     return [
         *[each async for each in _table_rows(state, subject)],
-        *[each async for each in _queue_items(sources, subject)],
+        *[each async for each in _queue_items(sources, subject, links)],
         *[each async for each in _collection_keys(state, subject)],
         *[each async for each in _baselines(sources, subject)],
         *(_cluster_records(state, subject) if subject.is_distinctive else ()),
@@ -61,7 +61,9 @@ def _queue_location(state: ClusterState, name: QueueName) -> str:
     return collection.process if collection else name.queue
 
 
-async def _queue_items(sources: Sources, subject: Subject) -> AsyncIterator[Finding]:
+async def _queue_items(
+    sources: Sources, subject: Subject, links: Container[str]
+) -> AsyncIterator[Finding]:
     state = sources.state()
     for name, queue in list(state.item_queues.items()):
         if name.environment != subject.environment:
@@ -70,6 +72,8 @@ async def _queue_items(sources: Sources, subject: Subject) -> AsyncIterator[Find
         queue_key = collection.key.strip('"') if collection else name.queue
         async for item in paced(queue.items.values()):
             match = subject.match(location, item.value, (item.key, queue_key))
+            if item.link in links and subject.key_name not in dict(scalar_fields(item.value)):
+                match = Match.OWN
             if match is Match.NONE and await sources.mention(subject, item.digests):
                 match = Match.OWN if location in subject.include else Match.MENTION
             if match is Match.NONE or item.put_at_ms > subject.until_ms:

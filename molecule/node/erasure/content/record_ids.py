@@ -1,7 +1,7 @@
 """Derive the document ids of a person's records from a record journal."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
@@ -23,6 +23,8 @@ class RecordIds:
     """The failed step and the id of each of the person's dead letters."""
     combined: set[str] = field(default_factory=set)
     """The documents into which a step has combined the records."""
+    handovers: list[Mapping[str, str]] = field(default_factory=list)
+    """The links of the `dispatch` and queue effects that carried only one of these records."""
     is_indexed: bool = False
     """Whether the journal has this key for every record, so that no other record is theirs."""
     has_others: bool = False
@@ -50,6 +52,8 @@ def by_execution(parts: Sequence[tuple[str, bytes]], digest: bytes) -> dict[str,
             ids = found[event.execution]
             if event.kind is Kind.REJECTED and not event.is_shared:
                 ids.rejected.update((event.step, name) for name in event.documents)
+            elif event.link and not event.is_shared:
+                ids.handovers.append(event.link)
             elif event.kind is Kind.REDRIVEN:
                 (ids.combined if event.is_shared else ids.inputs).update(event.documents)
     paths, is_renumbered = set(), False
@@ -70,6 +74,8 @@ def _add_entry(ids: RecordIds, entry: journal.Entry, digest: bytes) -> None:
     if entry.heading.kind == Kind.KEYS and not entry.heading.step:
         ids.inputs.update(names := entry.with_key(digest))
         ids.has_others |= 0 < len(names) < len(entry.ids)
+    elif entry.heading.link in ids.handovers and len(entry.ids) > 1:
+        ids.handovers = [link for link in ids.handovers if link != entry.heading.link]
     elif entry.heading.kind == Kind.COMBINED:
         indexes = [index for name in ids.own | ids.combined for index in entry.related(name)]
         if indexes and entry.into is not None:

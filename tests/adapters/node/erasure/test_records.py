@@ -11,7 +11,8 @@ from molecule.model.document import Document
 from molecule.model.encoding import dead_letter_batches, payload
 from molecule.model.errors import Conflict
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA, PLACE_HOLD, RELEASE_HOLD
-from molecule.model.records.journal import key_digest
+from molecule.model.records.id_lists import IdList
+from molecule.model.records.journal import Heading, JournalWriter, Kind, key_digest, key_digests
 from molecule.node.access.draft_records import Draft
 from molecule.node.actions.executions.execution_retry import RetryBuilder
 from molecule.node.design import draft_store, webhook_captures
@@ -23,6 +24,7 @@ from molecule.storage.schema import TABLES
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client import journal_encoding
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.runtime.memory_cache import Caches
 from tests.adapters.node.erasure.test_dead_letter_batches import listed, person
@@ -197,6 +199,27 @@ async def test_executions_without_a_journal_are_read(site, monkeypatch, track):
     gaps = [(each["location"], each["count"]) for each in report["not_searched"] if each["gap"]]
     assert (report["complete"], gaps) == (False, [("orders", 1)])
     assert (await site.act(ERASE, **person(4), exclude=["orders"]))["complete"]
+
+
+async def test_a_record_is_followed_to_its_queue_item_and_its_dispatched_execution(site):
+    node, writer = site.node, JournalWriter()
+    await node.deploy("sender", tracked=True)
+    token = await node.start("load", process="sender")
+    keys = key_digests("patient", ["P-000000", "P-000001"])
+    writer.add(Heading(Kind.KEYS, "", detail="patient"), IdList.of(["0", "1"]), keys=keys)
+    for name in "01":
+        value = f'"name-0{name}"'
+        put = c.PutItem(execution="load", token=token, queue="q", effect_key=name, value=value)
+        await node.commit_command(put_item=put)
+        given = c.Payload(inline=payload.encode_documents(documents(value)))
+        await site.finish(f"child-{name}", input=given)
+        for link in ({"effect_key": name}, {"execution": f"child-{name}"}):
+            writer.add(Heading(Kind.DELIVERED, "send", link=link), IdList.of([name]))
+    journal = journal_encoding.inline(writer.take(), node.limits)
+    end = c.EndAttempt(execution="load", token=token, state="COMPLETED", journal=journal)
+    await node.commit_command(end_attempt=end)
+    await erase(site, 1)
+    assert await site.stored("load", "child-0", "child-1") == ["load", "child-0"]
 
 
 async def test_a_file_that_is_not_text_is_a_gap(site):
