@@ -94,18 +94,20 @@ class Output:
 
     async def feed(self, messages: AsyncIterator[bytes]) -> None:
         """Pass messages to a target, and wait until it has succeeded."""
-        feeding = asyncio.create_task(self._run.feed(messages))
-        try:
-            while not self.has_ended and not (feeding.done() and feeding.exception()):
-                await self._read()
+
+        async def write() -> bool:
             try:
-                is_complete = await feeding
+                return await self._run.feed(messages)
             except sdk.StepError as error:
                 raise self.error(f"was stopped: {error.message}", "singer_failed") from None
-        finally:
-            feeding.cancel()
-            await asyncio.gather(feeding, return_exceptions=True)
-        if not is_complete:
+
+        try:
+            async with asyncio.TaskGroup() as group:
+                writing = group.create_task(write())
+                await self.discard()
+        except BaseExceptionGroup as failed:
+            raise failed.exceptions[0] from None
+        if not writing.result():
             raise self.error("exited before it had read all records", "singer_failed")
 
     def check_folder(self, scratch_files: Sequence[str]) -> None:

@@ -134,3 +134,9 @@ async def test_bad_records_and_a_lost_lease_start_no_target(scripted, tmp_path):
     with pytest.raises(sdk.StaleToken):
         await testing.run_operation(client, WRITE, {"id": 1}, fence=testing.Fence(down=True))
     assert not (tmp_path / "ran").exists()
+
+
+async def test_a_target_that_succeeds_without_reading_all_records_fails(scripted):
+    client = await scripted("sys.stdin.readline()", "target-test")
+    with pytest.raises(sdk.StepError, match="before it had read all records"):
+        await testing.run_operation(client, WRITE, {"id": "x" * 2_000_000}, timeout_s=120)
