@@ -31,7 +31,14 @@ def on_caught(run: Run, block: Try, items: SequenceOf[Document], code: str | Non
     """Account for the input of a catch. Without `code`, each document has its own error."""
     flow = run.ledger.flow.steps.get(block.node.path)
     if code is None:
-        set_aside(run, block.node, items, Kind.CAUGHT, "")
+        by_code: dict[str, list[Document]] = {}
+        for name in run.lists.ids(items):
+            entry = block.caught.find_ancestor(name)
+            by_code.setdefault(entry.value["code"] if entry else "", []).append(
+                Document(name, None)
+            )
+        for own, failed in by_code.items():
+            set_aside(run, block.node, items if len(by_code) == 1 else failed, Kind.CAUGHT, own)
     elif flow is not None and run.ledger.journal is not None:
         entries.add(run, entries.heading(run, flow, Kind.CAUGHT, code, Mark.WHOLE), items)
 

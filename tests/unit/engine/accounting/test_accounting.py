@@ -232,3 +232,8 @@ def test_the_key_of_a_whole_load_counts_its_pieces(load):
     (journey,) = trace("mon", run)
     counts = {event.kind: event.count for event in journey.events}
     assert counts == {"filtered": 1, "delivered": 146, "rejected": 3}
+
+
+def test_a_caught_record_has_its_error_code(load):
+    run = load(f"{{id: t, type: try, each: true, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}")
+    assert trace("A3", run)[0].events[0].detail == "data"
