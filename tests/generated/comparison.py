@@ -45,7 +45,7 @@ def build(case):
         if step["type"] == "call":
             step["process"] = step["id"]
             called[step["id"]] = "trigger: {type: called}\n" + _as_yaml(step.pop("steps"))
-    options = "options: {track: {row: id}}\n" if case.seed % 2 else ""
+    options = "options: {track: {row: id}}\n" if random.Random(case.seed).random() < 0.5 else ""
     try:
         return a_process(
             options + _as_yaml(steps), registry=registry(), called=called, tables=_TABLES
