@@ -71,4 +71,4 @@ class BalancePage(TypedDict):
     """The balances of whole days, newest first. `next` is the cursor for earlier days."""
 
     items: list[DayBalance]
-    next: Metadata[str]
+    next: Metadata[str | None]

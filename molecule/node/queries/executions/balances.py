@@ -76,7 +76,7 @@ class BalanceQueries:
                 for name, lines in sorted(sheet.days.items())
                 if visibility.includes(*name[1:])
             )
-        return {"items": items, "next": ""}
+        return {"items": items, "next": None}
 
     async def _add_unfinished(self, sheet: Sheet, day: int, environment: str, process: str) -> None:
         live = list(self._state().executions.values())

@@ -163,6 +163,7 @@ def test_bad_records_of_a_group_are_written_once() -> None:
     (letter,) = first.changes.dead_letters
     assert (letter.group, letter.document, letter.execution) == ("g", "row 3", "")
     assert again.changes.dead_letters == []
+    assert [one.set_aside for one in first.changes.postings + again.changes.postings] == [1]
 
 
 def test_a_stale_write_does_not_move_the_position_of_a_group_back() -> None:
