@@ -191,6 +191,8 @@ class Receipt:
     sent: int
     accepted: int
     skipped: int = 0
+    already_written: int = 0
+    """The accepted records that an earlier request with the same effect key had written."""
 
 
 @dataclass(frozen=True, slots=True)

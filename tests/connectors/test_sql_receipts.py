@@ -68,8 +68,10 @@ async def discard(target, event, condition, action=""):
 
 
 async def test_ordinary_writes_leave_no_difference(target, write):
-    for _ in range(2):
-        assert await write(f"{INSERT}, exactly_once: true", rows(range(20))) == Receipt(20, 20)
+    for known in (0, 20):
+        assert await write(f"{INSERT}, exactly_once: true", rows(range(20))) == Receipt(
+            20, 20, 0, known
+        )
     assert await write(UPSERT, rows([*range(10, 30), 10, 10]) + rows([10], 2)) == Receipt(23, 23)
     update = EXECUTE % "UPDATE t SET n = :n WHERE id = :id"
     assert await write(update, rows(range(15, 35))) == Receipt(20, 15, 5)

@@ -75,6 +75,7 @@ class SqlDelete:
         async with self._target.transaction(client, call, keys) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
+                write.writer.counts.already_written = 1
                 receipt = write.writer.receipt(1, deletes=True)
                 return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
             rows = await write.writer.delete_row(write.fit_row(request.body, request.types))

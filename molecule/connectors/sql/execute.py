@@ -81,6 +81,7 @@ class SqlExecute:
         async with self._action.table.transaction(client, call, rows_of(values, {})) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
+                write.writer.counts.already_written = 1
                 receipt = await write.writer.statement_receipt(self._statement, 1)
                 return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
             rows = await write.writer.execute_row(self._statement, values)

@@ -105,6 +105,7 @@ class SqlInsert:
         async with self._target.transaction(client, call, rows) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
+                write.writer.counts.already_written = len(rows)
                 reply = await self._reply_for_repeat(client, connection, call)
                 return replace(reply, receipt=write.writer.receipt(len(rows)))
             if self._returning:

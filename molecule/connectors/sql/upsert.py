@@ -86,6 +86,7 @@ class SqlUpsert:
         async with self._target.transaction(client, call, rows) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
+                write.writer.counts.already_written = len(rows)
                 summary = f"{request.target}: already done"
             elif isinstance(request.body, list):
                 await writing.write_list(write, rows)

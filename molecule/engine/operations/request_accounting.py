@@ -98,8 +98,15 @@ def on_batch_written(
 
 
 def _count_receipt(run: Run, flow: StepFlow, reply: Reply) -> None:
-    for name in ("sent", "accepted", "skipped") if reply.receipt else ():
-        run.ledger.count(flow.facts.path, name, getattr(reply.receipt, name))
+    if (receipt := reply.receipt) is None:
+        return
+    facts, path = run.facts, flow.facts.path
+    # The execution that this one retries has counted its own writes. A lost owner has not.
+    is_retry = facts.origin != (facts.part_of or facts.execution)
+    counted = receipt.already_written if is_retry else 0
+    run.ledger.count(path, "sent", receipt.sent)
+    run.ledger.count(path, "accepted", receipt.accepted - counted)
+    run.ledger.count(path, "skipped", receipt.skipped + counted)
 
 
 def _delivery(run: Run, flow: StepFlow, reply: Reply, file: str = "") -> Heading:

@@ -23,6 +23,8 @@ class WriteCounts:
 
     uncounted: int = 0
     is_known: bool = True
+    already_written: int = 0
+    """The records whose effect keys the database already had."""
 
     def add(self, sent: int, count: int) -> None:
         """Record the row count of a statement for `sent` records. It is negative if unknown."""
@@ -43,7 +45,8 @@ class WriteCounts:
         if not self.is_known or (self.uncounted and table.hides_counts):
             return None
         is_explained = may_skip or table.ignores_duplicates
-        return Receipt(sent, sent - self.uncounted, self.uncounted if is_explained else 0)
+        skipped = self.uncounted if is_explained else 0
+        return Receipt(sent, sent - self.uncounted, skipped, self.already_written)
 
 
 @lru_cache(maxsize=256)

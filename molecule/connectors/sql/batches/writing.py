@@ -105,6 +105,7 @@ async def batch_transaction(
         is_new = [True] * len(rows)
         if action.exactly_once:
             is_new = await effect_ledger.claim_rows(client, write.writer.connection, call)
+            write.writer.counts.already_written = is_new.count(False)
         try:
             yield write, rows.where(is_new)
         except StepError as error:
