@@ -10,7 +10,7 @@ from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.client import routes
-from molecule.model.records import balance_csv
+from molecule.model.records import balance_sheets
 from molecule.model.records.balance import COUNT_NAMES
 
 _ALWAYS_SHOWN: Final = ("read", "delivered", "filtered", "rejected", "waiting")
@@ -72,7 +72,7 @@ def _all_days(shared: CommonOptions, query: Mapping[str, str]) -> list[Mapping[s
 
 
 def _print_table(balances: Sequence[Mapping[str, Any]], first_columns: Sequence[str]) -> None:
-    rows = list(balance_csv.rows(balances))
+    rows = list(balance_sheets.flatten(balances))
     for row in rows:
         if row["role"] != "total" and not row["in_totals"]:
             row["role"] += " (not in total)"

@@ -2,9 +2,9 @@
 
 import zlib
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from molecule.model.records import tally
 from molecule.model.records.balance import COUNT_NAMES, Counts, balance_of
@@ -83,6 +83,13 @@ def lines_of(packed_tally: bytes, state: str, *, is_repeat: bool) -> Lines:
         # Every voter does this in its flush, so one worker's bad report must not stop them all.
         return {TOTAL: {"executions": 1, "uncounted": 1}}
     return lines
+
+
+def flatten(balances: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
+    """Yield the lines of each balance and then its total, each with the balance's own fields."""
+    for balance in balances:
+        for line in (*balance["lines"], TOTAL._asdict() | balance["totals"]):
+            yield {**balance, **line}
 
 
 def _figures(counts: Counts, confirmed: int | None, *, is_repeat: bool) -> dict[str, int]:

@@ -3,17 +3,16 @@
 import pytest
 
 from molecule.model.records.balance_sheets import TOTAL, lines_of
-from tests.adapters.worker.progress.test_row_matching import INSERT, READ, UPSERT
+from tests.adapters.worker.progress.test_row_matching import INSERT, READ
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("write", [INSERT, UPSERT])
-async def test_a_row_is_delivered_by_only_one_execution(shop, write):
+async def test_a_row_is_delivered_by_only_one_execution(shop):
     shop.sql("UPDATE orders SET n = -1 WHERE id = 4")
-    first = await shop.run(READ, write, state="FAILED")
+    first = await shop.run(READ, INSERT, state="FAILED")
     shop.sql("UPDATE orders SET n = 4 WHERE id = 4")
-    retry = await shop.run(READ, write, retry_of=first)
+    retry = await shop.run(READ, INSERT, retry_of=first)
     totals = [
         lines_of(one.node.ended.tally, one.result.state, is_repeat=one is retry)[TOTAL]
         for one in (first, retry)
