@@ -19,6 +19,11 @@ PROCESSES = {
     "take-parcel": f"trigger: {{type: queue, queue: parcels}}\nsteps: [{CHECK}, {KEEP}]",
     "weigh-parcel": f"{TRACKED}steps: [{CHECK}, {KEEP}]",
     "pair-parcels": f"{TRACKED}steps: [{PAIR}, {CHECK}, {KEEP}]",
+    "hold-parcels": f"""{TRACKED}steps:
+  - {{id: each, type: split, path: parcels}}
+  - {{id: hold, type: raise, code: HELD, message: held, when: way != "free"}}
+  - {{id: keep, type: table.put, table: parcels, key: code, when: way != "idle"}}
+""",
     "spread-parcels": f"""{TRACKED}steps:
   - {{id: each, type: split, path: parcels}}
   - {{id: all, type: foreach, spread: true, concurrency: 2, steps: [{CHECK}, {KEEP}]}}
@@ -34,13 +39,14 @@ async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> No
     files["environments/parcels.yaml"] = "environment: parcels\ntriggers: {take-parcel: on}"
     await cluster.deployed(files, "parcels")
 
-    async def submit(process, *codes):
+    async def submit(process, *codes, state="COMPLETED"):
         parcels = [
             {"code": one, "way": one.split("-")[0], "heavy": "heavy" in one} for one in codes
         ]
         body = {"process": process, "environment": "parcels", "input": {"parcels": parcels}}
         answer = await cluster.post("/api/v1/executions", body, key=cluster.name("parcels"))
-        assert (await cluster.ended(answer.json()["execution"]))["state"] == "COMPLETED"
+        assert (await cluster.ended(answer.json()["execution"]))["state"] == state
+        return answer.json()["execution"]
 
     async def becomes(code, outcome, *kinds):
         journeys = []
@@ -54,7 +60,7 @@ async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> No
             await poll_until(has_outcome, what=f"{code} to be {outcome}", within_s=20)
         except PollTimeout as error:
             raise AssertionError(f"{code}: {journeys}") from error
-        return journeys[0]["events"][-1]
+        return journeys[0]["events"][-1] if kinds else None
 
     await submit("sort-parcels", "none", "park", "queue", "queue-heavy", "dispatch-heavy", "pair-1")
     await becomes("none", "filtered", "filtered")
@@ -78,3 +84,19 @@ async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> No
     await cluster.post(f"/api/v1/deadletters/{letter['id']}/discard", {"reason": "too heavy"})
     (letter,) = (await becomes("part-heavy", "rejected", "rejected"))["dead_letters"]
     assert letter["state"] == "discarded"
+
+    failed = {
+        code: await submit("hold-parcels", code, state="FAILED")
+        for code in ("retry", "resume", "idle")
+    }
+    await becomes("retry", "failed", "failed")
+    path = "processes/hold-parcels.yaml"
+    await cluster.deployed(files | {path: files[path].replace('!= "free"', '= "held"')}, "parcels")
+    version = (await cluster.show(await submit("hold-parcels", "free")))["version"]
+    for code, execution in failed.items():
+        path = f"/api/v1/executions/{execution}/{'retry' if code == 'retry' else 'resume'}"
+        answer = await cluster.post(path, {"version": version}, key=cluster.name(code))
+        assert answer.is_success, answer.text
+    await becomes("retry", "delivered", "delivered")
+    await becomes("resume", "delivered", "delivered")
+    await becomes("idle", "unwritten")

@@ -57,6 +57,13 @@ def state(name):
     return {"execution": "e1", "state": name}
 
 
+def test_a_trace_sends_its_key_and_options():
+    client, requests = scripted({"items": []})
+
+    assert client.trace("order", 4711, sites=False, limit=5) == {"items": []}
+    assert dict(requests[0].url.params) == {"track.order": "4711", "sites": "false", "limit": "5"}
+
+
 def test_numbers_keep_every_digit(client):
     order = {"id": 10**30 + 1, "rate": Decimal("0.12345678901234567890123"), "price": 2.5}
     result = client.submit("echo", order, None, wait=5)

@@ -92,7 +92,7 @@ class Tracer:
     async def by_state(self, execution: View, *, is_alone: bool) -> RecordJourney:
         """Return the journey of a record that no journal identifies, from its execution's state."""
         origin = Origin(execution["id"], at_ms=execution["accepted_at_ms"])
-        execution = await self._latest_attempt(execution)
+        execution = [execution, *await self._later_attempts(execution)][-1]
         view = journey_view(execution, origin, "waiting")
         view["events"].append(event := state_event(execution))
         if execution["state"] not in TERMINAL:
@@ -119,18 +119,22 @@ class Tracer:
         view["outcome"] = overall(outcomes)
         return view
 
-    async def _latest_attempt(self, execution: View) -> View:
+    async def _later_attempts(self, execution: View) -> list[View]:
         if execution["state"] not in (ExecutionState.FAILED, ExecutionState.CANCELLED):
-            return execution
+            return []
         later = (await self._sources.executions.retries.attempts(execution)).later
-        return (await self.execution(later[-1]) if later else None) or execution
+        return [attempt for name in later if (attempt := await self.execution(name))]
 
     async def _describe(self, journey: Journey, depth: int) -> RecordJourney | None:
         if (execution := await self.execution(journey.execution)) is None:
             return None
-        # A retry has no journal until it starts.
-        if (retry := await self._latest_attempt(execution))["state"] not in TERMINAL:
-            execution = retry
+        # A retry has no journal until it starts, and a resume may have nothing to record.
+        later_attempts = await self._later_attempts(execution)
+        if later_attempts and (
+            later_attempts[-1]["state"] not in TERMINAL
+            or all(attempt.get("resumed_at") for attempt in later_attempts)
+        ):
+            execution = later_attempts[-1]
         view = journey_view(execution, journey.origin, "unknown", journey.document)
         ends: list[RecordOutcome] = []
         later: list[RecordOutcome] = []
