@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
+from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import audit_sql, daily_balances, erasure_statements, timeline_packs
 from molecule.storage.records import tables as record_tables
@@ -146,6 +147,11 @@ def _journal_statements(batches: Sequence[Batch]) -> Iterator[Statement]:
     edits = [(*row, record_tables.checksum(row)) for one in batches for row in one.journal_edits]
     yield Statement(record_tables.PUT_PART, [*parts])
     yield Statement(record_tables.EDIT_PART, [*edits])
+    gone = (key for one in batches for key in one.letters_gone)
+    yield Statement(
+        DROP_EXECUTION["journal_parts"],
+        [(f"{DEAD_LETTER_OWNER}{index}.{number}",) for index, number in gone],
+    )
     yield Statement(record_tables.PUT_HANDOVER, [row for one in batches for row in one.handovers])
 
 

@@ -7,6 +7,7 @@ TRACKED = "options: {track: {parcel: code}}\n"
 KEEP = "{id: keep, type: table.put, table: parcels, key: code}"
 CHECK = "{id: check, type: raise, code: HEAVY, message: heavy, when: heavy, on_error: dead_letter}"
 PAIR = "{id: two, type: collect, by: way, max: 2, timeout: 1h}"
+AFTER = "{completed: {move: done/}, failed: {move: failed/}}"
 PROCESSES = {
     "sort-parcels": f"""{TRACKED}steps:
   - {{id: each, type: split, path: parcels}}
@@ -16,7 +17,12 @@ PROCESSES = {
   - {{id: start, type: dispatch, process: weigh-parcel, when: way = "dispatch"}}
   - {{id: pair, type: dispatch, process: pair-parcels, when: way = "pair"}}
 """,
-    "take-parcel": f"trigger: {{type: queue, queue: parcels}}\nsteps: [{CHECK}, {KEEP}]",
+    "take-parcel": f"""trigger: {{type: queue, queue: parcels}}
+steps: [{{id: some, type: filter, if: code != "queue-empty"}}, {CHECK}, {KEEP}]
+""",
+    "watch-parcels": f"""{TRACKED}steps: [{KEEP}]
+trigger: {{type: file.watch, connection: inbox, pattern: "*.csv", after: {AFTER}}}
+""",
     "weigh-parcel": f"{TRACKED}steps: [{CHECK}, {KEEP}]",
     "pair-parcels": f"{TRACKED}steps: [{PAIR}, {CHECK}, {KEEP}]",
     "hold-parcels": f"""{TRACKED}steps:
@@ -31,12 +37,17 @@ PROCESSES = {
 }
 
 
-async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> None:
+async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster, tmp_path) -> None:
     files = {
         f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\n{text}"
         for name, text in PROCESSES.items()
     }
-    files["environments/parcels.yaml"] = "environment: parcels\ntriggers: {take-parcel: on}"
+    files["environments/parcels.yaml"] = (
+        "environment: parcels\ntriggers: {take-parcel: on, watch-parcels: on}\n"
+        f"connections: {{inbox: {{root: {tmp_path}}}}}"
+    )
+    files["connections/inbox.yaml"] = "connection: inbox\nconnector: file"
+    (tmp_path / "parcels.csv").write_text("code,way,size\nwhole,road,1\nshort,road\nlast,rail,2\n")
     await cluster.deployed(files, "parcels")
 
     async def submit(process, *codes, state="COMPLETED"):
@@ -68,7 +79,8 @@ async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> No
     await becomes("queue", "delivered", "forwarded", "completed")
     await becomes("queue-heavy", "rejected", "forwarded", "completed")
     await becomes("pair-1", "waiting", "forwarded", "forwarded")
-    await submit("sort-parcels", "pair-heavy")
+    await submit("sort-parcels", "pair-heavy", "queue-empty")
+    await becomes("queue-empty", "filtered", "forwarded", "completed")
     await becomes("pair-1", "delivered", "forwarded", "forwarded", "delivered")
     await becomes("pair-heavy", "rejected", "forwarded", "forwarded", "rejected")
 
@@ -100,3 +112,11 @@ async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster) -> No
     await becomes("retry", "delivered", "delivered")
     await becomes("resume", "delivered", "delivered")
     await becomes("idle", "unwritten")
+
+    await becomes("whole", "delivered", "delivered")
+    (letter,) = (await becomes("short", "rejected", "rejected"))["dead_letters"]
+    assert "parcels.csv" in letter["error"]
+    repair = {"document": {"code": "short"}}
+    answer = await cluster.post(f"/api/v1/deadletters/{letter['id']}/redrive", repair)
+    assert answer.is_success, answer.text
+    await becomes("short", "delivered", "rejected", "delivered")

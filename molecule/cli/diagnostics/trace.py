@@ -69,7 +69,8 @@ def _no_match(name: str, value: str, result: "RecordTrace") -> Failure:
 def _print_journey(key: str, journey: "RecordJourney", site: str) -> None:
     site = journey.get("site", site)
     place = f"{journey['process']} in {journey['environment']}" + (f" at {site}" if site else "")
-    _print(f"{key}: {journey['outcome']} ({place}, execution {journey['execution']})")
+    execution = journey["execution"] and f"execution {journey['execution']}"
+    _print(f"{key}: {journey['outcome']} ({_joined(place, execution)})")
     output.print_table(list(_rows(journey)), _COLUMNS)
     option = f" --site {site}" if site else ""
     for letter in (letter for event in journey["events"] for letter in event["dead_letters"]):
@@ -95,7 +96,10 @@ def _rows(journey: "RecordJourney") -> Iterator[dict[str, object]]:
     }
     for event in journey["events"]:
         pieces = event["count"] > 1 and f"{event['count']:,} documents"
-        other = event["execution"] != journey["execution"] and f"execution {event['execution']}"
+        other = (
+            event["execution"] not in ("", journey["execution"])
+            and f"execution {event['execution']}"
+        )
         detail = _joined(event["system"], event["name"], event["error_code"], pieces, other)
         yield {**event, "event": event["kind"], "detail": detail}
 

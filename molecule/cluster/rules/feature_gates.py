@@ -82,6 +82,7 @@ FIELDS: Final[dict[str, int]] = {
     "EndAttempt.tally": 9,
     "VolatileRecord.tally": 9,
     "DeadLetter.count": 9,
+    "DeadLetter.keys": 9,
     "EraseData.batches": 9,
     "EraseData.rewritten_executions": 9,
     "EraseData.rewritten_letters": 9,

@@ -1,6 +1,7 @@
 """The results of building and opening packages, shared by the worker, node and engine."""
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -20,6 +21,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.records.journal import key_digest
 from molecule.model.runtime import version_traits
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 
@@ -245,12 +247,7 @@ class ProcessStamper:
         if not documents:
             return Stamp()
         first = documents[0]
-        names = Names(
-            trigger=first.properties.get(TRIGGER_PROPERTY),
-            execution={"process": self.process, "version": self.version},
-            environment=self.environment.expression_value,
-            now_ms=now_ms,
-        )
+        names = self._names(first, now_ms)
         idempotency_key = ""
         if isinstance(self.trigger, AdmittingTrigger) and TRIGGER_PROPERTY in first.properties:
             idempotency_key = self.trigger.admit(first, names)
@@ -265,6 +262,23 @@ class ProcessStamper:
         for name, text in texts.items():
             _check_length(f"options.track.{name}", text, "track_value_length_max", limits)
         return Stamp(key, texts, idempotency_key, self.default_order)
+
+    def readable_keys(self, record: Document, *, now_ms: int) -> bytes:
+        """Return the digests of those business keys that an unacceptable record still has."""
+        track, names, digests = self.options.track, self._names(record, now_ms), b""
+        for name, expression in track.items.items() if track else ():
+            with suppress(StepError):
+                if isinstance(value := expression.value(record, names), str | int | float):
+                    digests += key_digest(name, str(value))
+        return digests
+
+    def _names(self, document: Document, now_ms: int) -> Names:
+        return Names(
+            trigger=document.properties.get(TRIGGER_PROPERTY),
+            execution={"process": self.process, "version": self.version},
+            environment=self.environment.expression_value,
+            now_ms=now_ms,
+        )
 
 
 def _check_length(field: str, text: str, limit: str, limits: Limits) -> None:

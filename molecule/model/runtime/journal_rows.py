@@ -5,6 +5,8 @@ from typing import Final, NamedTuple
 
 STAGED: Final = 0
 """The `serial` of a part that counts only once a later part of its commit is stored."""
+DEAD_LETTER_OWNER: Final = "letter/"
+"""Precedes a dead letter's id in the `execution` of a row whose content is only key digests."""
 AFTER_ALL_IDS: Final = "~"
 """Sorts after every character of `first_id` and `last_id`."""
 

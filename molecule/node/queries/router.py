@@ -101,10 +101,13 @@ class QueryRouter:
         self.approvals = ApprovalQueries(
             state=state, store=store, payloads=payloads, page_size_max=page_size_max
         )
+        balances = BalanceQueries(
+            state=state, store=store, execution=self.executions.get, now_ms=wall_ms
+        )
         rejections = Rejections(state, DeadLetterReader(state, store, payloads), page_size_max)
         owners = (
             RecordSearch(
-                TraceSources(state, store.records, self.executions, rejections),
+                TraceSources(state, store.records, self.executions, rejections, balances),
                 is_hub=config.hub is not None,
                 page_size_max=page_size_max,
             ),
@@ -131,7 +134,7 @@ class QueryRouter:
                 processes=deployments.processes,
                 page_size_max=page_size_max,
             ),
-            BalanceQueries(state=state, store=store, execution=self.executions.get, now_ms=wall_ms),
+            balances,
             AlertQueries(state),
             TopicQueries(),
             InDoubtRequestQueries(store=store, payloads=payloads, execution=self.executions.get),

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.model.runtime.journal_rows import STAGED, JournalRow
+from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER, STAGED, JournalRow
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import schema
 from molecule.storage.read_pool import ReadPool
@@ -22,6 +22,7 @@ from molecule.storage.write_buffer import WriteBuffer
 PartName = tuple[str, str, int]
 _KEY: Final = "execution, commit_id, number"
 _IN_FAMILY: Final = "(execution = ?3 OR (origin = ?3 AND origin != ''))"
+_OF_DEAD_LETTER: Final = f"execution GLOB '{DEAD_LETTER_OWNER}*'"
 _PARTS_AT_ONCE: Final = 32
 _SCANNED_KEY_BYTES_MAX: Final = 4 * 1024 * 1024
 """A family with more keys than this is searched through the index."""
@@ -39,13 +40,28 @@ class RecordQueries:
     async def executions_with_key(self, digest: bytes, *, limit: int) -> list[tuple[str, str]]:
         """Return up to `limit` executions that have a key, each with its origin, newest first."""
         rows = [row for row in reversed(self._buffered()) if digest in row.content]
-        pairs: list[Sequence[str]] = [(row.execution, row.origin) for row in rows]
+        pairs: list[Sequence[str]] = [
+            (row.execution, row.origin)
+            for row in rows
+            if not row.execution.startswith(DEAD_LETTER_OWNER)
+        ]
         sql = key_index.parts_with_key(
-            "DISTINCT execution, origin", "1", is_encrypted=self._cipher.is_active
+            "DISTINCT execution, origin",
+            f"NOT {_OF_DEAD_LETTER}",
+            is_encrypted=self._cipher.is_active,
         )
         # Both halves of the query may select the same execution.
         pairs += await self._packed("execution, origin", sql, digest, 2 * limit)
         return list({name: origin or name for name, origin in pairs}.items())[:limit]
+
+    async def set_aside_with_key(self, digest: bytes, *, limit: int) -> set[str]:
+        """Return the owners of up to about `limit` dead letters of triggers that have a key."""
+        owners = {row.execution for row in self._buffered() if digest in row.content}
+        sql = key_index.parts_with_key(
+            "execution", _OF_DEAD_LETTER, is_encrypted=self._cipher.is_active
+        )
+        owners.update(owner for (owner,) in await self._packed("execution", sql, digest, limit))
+        return {owner for owner in owners if owner.startswith(DEAD_LETTER_OWNER)}
 
     async def locate(self, digest: bytes, *, limit: int) -> dict[str, list[PartName]] | None:
         """Return the parts with a key by origin, or None if there are `limit` or more."""

@@ -2600,6 +2600,7 @@ class DeadLetter(_message.Message):
     PAYLOAD_FIELD_NUMBER: _builtins.int
     STOOD_AT_FIELD_NUMBER: _builtins.int
     COUNT_FIELD_NUMBER: _builtins.int
+    KEYS_FIELD_NUMBER: _builtins.int
     document: _builtins.str
     step: _builtins.str
     error_class: _builtins.str
@@ -2609,6 +2610,8 @@ class DeadLetter(_message.Message):
     """The step that held the document; `step` may be nested inside it."""
     count: _builtins.int
     """If set, this is a batch of that many dead letters of one error class, and `payload` holds them."""
+    keys: _builtins.bytes
+    """For a record that a trigger set aside, the digests of its business keys."""
     @_builtins.property
     def payload(self) -> Global___Payload:
         """The document as it was when it failed."""
@@ -2624,10 +2627,11 @@ class DeadLetter(_message.Message):
         payload: Global___Payload | None = ...,
         stood_at: _builtins.str = ...,
         count: _builtins.int = ...,
+        keys: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["payload", b"payload"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "error", b"error", "error_class", b"error_class", "error_code", b"error_code", "payload", b"payload", "step", b"step", "stood_at", b"stood_at"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "error", b"error", "error_class", b"error_class", "error_code", b"error_code", "keys", b"keys", "payload", b"payload", "step", b"step", "stood_at", b"stood_at"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -27,6 +27,7 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
@@ -72,6 +73,7 @@ class TriggerRunner(TriggerContext):
 
     client: Any
     stamper: Stamper
+    _process_stamper: ProcessStamper | None = None
 
     def __init__(self, order: w.RunTrigger, services: Services) -> None:
         self._order = order
@@ -125,7 +127,7 @@ class TriggerRunner(TriggerContext):
             backoff = opened.login_backoff((node.connection,) if node.connection else ())
             if backoff is not None:
                 backoff.check()
-            self.stamper = opened.process.stamper
+            self.stamper = self._process_stamper = opened.process.stamper
             self.tables = opened.process.tables
             try:
                 self.client = await opened.client(node.connection)
@@ -413,7 +415,11 @@ class TriggerRunner(TriggerContext):
         if len(content) > bytes_max and isinstance(bad.content, bytes):
             # A record that cannot be stored whole must not block the records after it.
             content = payload.encode_documents([document.with_value(bad.content[: bytes_max // 2])])
+        keys, record = b"", document.with_value(dict(bad.fields)) if bad.fields else document
+        if self._process_stamper is not None:
+            keys = self._process_stamper.readable_keys(record, now_ms=self.now_ms())
         return c.DeadLetter(
+            keys=keys,
             document=bad.id,
             step="trigger",
             error_class="data",

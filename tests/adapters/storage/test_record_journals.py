@@ -104,6 +104,15 @@ async def test_journals_are_encrypted_copied_and_purged_with_the_history(store, 
         await copy.close()
 
 
+async def test_the_keys_of_a_triggers_dead_letter_are_purged_with_it(store, tmp_path):
+    name = "letter/7.0"
+    await write(store, journal=[part(name)])
+    assert await store.records.set_aside_with_key(digest(name), limit=5) == {name}
+    assert await holders(store, [name]) == set()
+    await write(store, letters_gone=((7, 0),))
+    assert stored_bytes(tmp_path) == b""
+
+
 async def test_a_snapshot_without_journals_names_only_tables_of_the_previous_release(store):
     async with store.snapshot() as reader:
         *_, last = [chunk async for chunk in reader.chunks()]

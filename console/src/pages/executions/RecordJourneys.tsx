@@ -132,7 +132,7 @@ function JourneyCard({ text, journey }: { text: string; journey: Journey }) {
           {
             header: "Execution",
             cell: ({ execution }) =>
-              site ? (
+              !execution ? null : site ? (
                 <a href={liveHref(site, executionHref(execution))}>{execution}</a>
               ) : (
                 <ExecutionLink id={execution} />
@@ -152,13 +152,14 @@ function DeadLetter(props: {
 }) {
   const { letter, execution, site } = props;
   const [isOpen, setOpen] = useState(false);
+  const page = execution ? executionHref(execution) : "/failures";
   const label = `Dead letter ${letter.id}`;
   return (
     <>
       <div className="muted">{letter.error}</div>
       <div className="row">
         {site ? (
-          <a href={liveHref(site, `${executionHref(execution)}?tab=dead-letters`)}>{label}</a>
+          <a href={liveHref(site, `${page}?tab=dead-letters`)}>{label}</a>
         ) : (
           <Button small onClick={() => setOpen(true)}>
             {label}

@@ -50,6 +50,12 @@ def store(
         changes.journal.append(row)
 
 
+def index_dead_letter(dead_letter: str, keys: bytes, changes: Changes) -> None:
+    """Store the keys of a record that never had an execution, and so has no journal."""
+    owner, serial = journal_rows.DEAD_LETTER_OWNER + dead_letter, changes.index * _SERIALS_PER_ENTRY
+    changes.journal.append(JournalRow(owner, "", 0, serial, "", "", "", len(keys), keys))
+
+
 def link(state: ClusterState, execution: Execution, effect_key: str) -> str:
     """Return the link for an item that an effect adds. It is empty unless keys are tracked."""
     version = state.versions[execution.process, execution.version]

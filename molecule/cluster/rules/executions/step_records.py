@@ -10,7 +10,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from molecule.cluster.rules.data import document_refs
-from molecule.cluster.rules.executions import child_executions, dead_letter_resolution, event_reruns
+from molecule.cluster.rules.executions import (
+    child_executions,
+    dead_letter_resolution,
+    event_reruns,
+    record_journals,
+)
 from molecule.cluster.rules.reporting import balance_postings, failover_tracking
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
@@ -178,6 +183,8 @@ def _store_dead_letter(
         number = dead_letter_batches.batch_number(number)
     name = LetterId(f"{changes.index}.{number}")
     dead_letter_resolution.record_references(state, name, summary.digests, changes, batch_size)
+    if letter.keys:
+        record_journals.index_dead_letter(name, letter.keys, changes)
     state.totals["dead_letters"] += batch_size or 1
     changes.dead_letters.append(
         DeadLetterRow(

@@ -41,7 +41,8 @@ class BalanceQueries:
         self._state, self._store, self._execution, self._now_ms = state, store, execution, now_ms
 
     @handles_read(GET_BALANCE)
-    async def _balance(self, name: str, _query: Mapping[str, str]) -> View:
+    async def of_execution(self, name: str, _query: Mapping[str, str]) -> View:
+        """Return the balance of one execution."""
         view = await self._execution(name, {})
         state, packed = view["state"], b""
         if live := self._state().executions.get(ExecutionId(name)):

@@ -1,11 +1,17 @@
 """Build the parts of a trace's response. All functions are pure."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import get_args
 
 from molecule.model.records.outcomes import ERRORS, Event, Origin
-from molecule.model.responses.records import RecordEvent, RecordJourney, RecordOutcome
+from molecule.model.responses.records import (
+    RecordDeadLetter,
+    RecordEvent,
+    RecordJourney,
+    RecordOutcome,
+)
 from molecule.node.operation_handlers import View
+from molecule.storage.row_types import DeadLetterRow
 
 
 def journey_view(
@@ -65,6 +71,32 @@ def state_event(execution: View) -> RecordEvent:
         "count": 1,
         "dead_letters": [],
     }
+
+
+def set_aside_view(row: DeadLetterRow, dead_letter: RecordDeadLetter) -> RecordJourney:
+    """Return the journey of a record that a trigger set aside. Its error starts with its source."""
+    owner = {"environment": row.environment, "process": row.process, "id": ""}
+    origin = Origin("", name=row.error.partition(": ")[0], at_ms=row.at_ms)
+    view = journey_view(owner, origin, "rejected", row.document)
+    failure = {"state": "rejected", "step": "trigger", "error_code": row.error_code}
+    view["events"].append(state_event({**owner, **failure, "changed_at_ms": row.at_ms}))
+    view["events"][0]["dead_letters"].append(dead_letter)
+    return view
+
+
+def completed_outcome(
+    totals: Mapping[str, int], *, is_alone: bool, dead_letters: int
+) -> RecordOutcome | None:
+    """Return a record's outcome from the balance of its completed execution.
+
+    The caller follows `dead_letters` of the rejected records. None means that there are no others.
+    """
+    counts = {**totals, "rejected": totals["rejected"] - dead_letters}
+    ends: list[RecordOutcome] = ["rejected", "failed", "delivered", "filtered", "unwritten"]
+    ends = [end for end in ends if counts[end] > 0]
+    if totals["uncounted"] or totals["unexplained"] or (len(ends) > 1 and not is_alone):
+        return "unknown"
+    return ends[0] if ends else None
 
 
 def overall(outcomes: Iterable[RecordOutcome]) -> RecordOutcome:

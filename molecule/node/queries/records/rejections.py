@@ -8,8 +8,9 @@ from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.records.outcomes import Event
-from molecule.model.responses.records import RecordDeadLetter
+from molecule.model.responses.records import RecordDeadLetter, RecordJourney
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
+from molecule.node.queries.records.journey_views import set_aside_view
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow
 
 LISTED_MAX: Final = 10
@@ -50,6 +51,12 @@ class Rejections:
         limit = min(LISTED_MAX, self._page_size)
         page = await self._reader.page(DeadLetterQuery(execution=execution), limit=limit)
         return list(map(self._view, page.rows))
+
+    async def of_trigger(self, name: str) -> RecordJourney | None:
+        """Return the journey of a record that a trigger set aside, unless it was purged."""
+        index, number = map(int, name.split("."))
+        row = await self._reader.one(index, number)
+        return set_aside_view(row, self._view(row)) if row else None
 
     def _view(self, row: DeadLetterRow) -> RecordDeadLetter:
         name = f"{row.log_index}.{row.position}"

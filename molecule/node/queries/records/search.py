@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from molecule.model.errors import InvalidInput
@@ -57,8 +58,8 @@ class RecordSearch:
         # A redrive inherits the keys of its execution's first document, whichever record it has.
         stamped = {one["origin"]: one for one in accepted["items"] if not one.get("begins_at")}
         members = {origin: name for name, origin in matches}
-        journeys: dict[str, list[RecordJourney]] = {}
-        items: list[RecordJourney] = []
+        items = await tracer.set_aside(partial(_is_in_scope, search))
+        journeys = {"": items}
         for origin in sorted({*members, *stamped}, reverse=True):
             execution = stamped.get(origin) or await tracer.execution(members[origin])
             if execution and _is_in_scope(search, execution["environment"], execution["process"]):

@@ -12,12 +12,14 @@ from molecule.model.records.journal import Kind, Mark
 from molecule.model.records.outcomes import Event, Journey, Origin
 from molecule.model.responses.records import RecordJourney, RecordOutcome
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
-from molecule.model.runtime.journal_rows import link_of
+from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER, link_of
 from molecule.node.operation_handlers import View
+from molecule.node.queries.executions.balances import BalanceQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.node.queries.records import journal_reading
 from molecule.node.queries.records.journal_matches import EXECUTIONS_MAX
 from molecule.node.queries.records.journey_views import (
+    completed_outcome,
     event_view,
     journey_view,
     overall,
@@ -39,6 +41,7 @@ class TraceSources:
     records: RecordQueries
     executions: ExecutionQueries
     rejections: Rejections
+    balances: BalanceQueries
 
 
 class Tracer:
@@ -50,6 +53,7 @@ class Tracer:
         self._sources, self._digest, self._within, self._limit = sources, digest, within, limit
         self._families: dict[str, list[RecordJourney]] = {}
         self._located: Mapping[str, list[PartName]] = {}
+        self._set_aside: set[str] = set()
         self._queued: dict[str, Mapping[str, str]] = {}
         self.continuations: set[str] = set()
         """The executions whose journeys have become part of their senders' journeys."""
@@ -58,9 +62,37 @@ class Tracer:
         """Return executions that have the key in their journals, each with its origin."""
         records = self._sources.records
         if (located := await records.locate(self._digest, limit=_FAMILIES_MAX)) is None:
+            self._set_aside = await records.set_aside_with_key(self._digest, limit=_FAMILIES_MAX)
             return await records.executions_with_key(self._digest, limit=EXECUTIONS_MAX)
         self._located = located
-        return [(parts[-1][0], origin) for origin, parts in located.items()]
+        self._set_aside = {name for name in located if name.startswith(DEAD_LETTER_OWNER)}
+        return [
+            (parts[-1][0], origin)
+            for origin, parts in located.items()
+            if origin not in self._set_aside
+        ]
+
+    async def set_aside(self, is_wanted: Callable[[str, str], bool]) -> list[RecordJourney]:
+        """Return the records that triggers have rejected, as found by `holders`.
+
+        `is_wanted` receives the environment and the process of each.
+        """
+        views: list[RecordJourney] = []
+        for owner in sorted(self._set_aside, reverse=True):
+            view = await self._sources.rejections.of_trigger(owner.removeprefix(DEAD_LETTER_OWNER))
+            if view is None or not is_wanted(view["environment"], view["process"]):
+                continue
+            if name := view["events"][0]["dead_letters"][0]["redriven_as"]:
+                redrive, view["execution"] = await self.execution(name), name
+                view["outcome"] = (
+                    await self._continue_in(view, redrive, 0, is_alone=True)
+                    if redrive
+                    else _unknown(view, "The redrive has been purged.")
+                )
+            views.append(view)
+            if len(views) == self._limit:
+                break
+        return views
 
     async def execution(self, name: str) -> View | None:
         """Return an execution, or None if it is purged or hidden from the caller."""
@@ -97,18 +129,21 @@ class Tracer:
         view["events"].append(event := state_event(execution))
         if execution["state"] not in TERMINAL:
             return view
-        is_completed = execution["state"] == ExecutionState.COMPLETED
-        outcomes: list[RecordOutcome] = ["delivered" if is_completed else "failed"]
         view["notes"].append(
-            f"Execution {execution['id']} did not record this record's steps, so the outcome is "
-            "that of the whole execution."
+            f"Execution {execution['id']} did not record this record's steps, so the outcome "
+            "follows from its state and its balance."
         )
         if is_alone and execution["dead_letters"]:
             event["dead_letters"] = await self._sources.rejections.of_execution(execution["id"])
-        if max(execution["dead_letters"], execution["documents_failed"]) > len(
-            event["dead_letters"]
-        ):
-            outcomes.append(_unknown(view, "Some documents of that execution have failed."))
+        own: RecordOutcome | None = "failed"
+        if execution["state"] == ExecutionState.COMPLETED:
+            totals = (await self._sources.balances.of_execution(execution["id"], {}))["totals"]
+            own = completed_outcome(
+                totals, is_alone=is_alone, dead_letters=len(event["dead_letters"])
+            )
+        if own == "unknown":
+            view["notes"].append("That balance is missing, or its records had different outcomes.")
+        outcomes = [own] if own else []
         for letter in event["dead_letters"]:
             if not letter["redriven_as"]:
                 outcomes.append("rejected")
@@ -116,7 +151,7 @@ class Tracer:
                 outcomes.append(_append(view, await self.by_state(redrive, is_alone=True)))
             else:
                 outcomes.append(_unknown(view, "The redrive has been purged."))
-        view["outcome"] = overall(outcomes)
+        view["outcome"] = overall(outcomes or ["unwritten"])
         return view
 
     async def _later_attempts(self, execution: View) -> list[View]:
@@ -192,12 +227,19 @@ class Tracer:
             return _unknown(view, "The record passed through too many executions to follow.")
         if (execution := await self.execution(receiver)) is None:
             return _unknown(view, "The item or its receiver was purged, or you may not see it.")
-        self.continuations.add(execution["origin"])
         is_input = link.get("type") == "dispatch" or execution["idempotency_key"].startswith(
             "queue/"
         )
+        return await self._continue_in(
+            view, execution, depth, is_alone=is_input and not event.is_shared
+        )
+
+    async def _continue_in(
+        self, view: RecordJourney, execution: View, depth: int, *, is_alone: bool
+    ) -> RecordOutcome:
+        self.continuations.add(execution["origin"])
         rest = await self.by_key(execution["origin"], depth + 1) or [
-            await self._without_key(execution, depth + 1, is_alone=is_input and not event.is_shared)
+            await self._without_key(execution, depth + 1, is_alone=is_alone)
         ]
         return overall([_append(view, each) for each in rest])
 

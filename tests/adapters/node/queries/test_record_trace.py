@@ -131,7 +131,7 @@ async def test_accepted_executions_and_retries_are_waiting(site):
     ("parts", "state", "outcome"),
     [
         (message("A", Kind.FILTERED), "COMPLETED", "filtered"),
-        ((), "COMPLETED", "delivered"),
+        ((), "COMPLETED", "unknown"),
         ((), "FAILED", "rejected"),
     ],
 )
