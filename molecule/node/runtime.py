@@ -367,6 +367,7 @@ class Runtime:
                 forwarder=self._forwarder,
                 submit=self._submitter,
                 payloads=self._documents.payloads,
+                documents=opened.documents,
                 replica_locator=self._documents.replica_locator,
                 backups=self._documents.backups,
                 retention=self._retention.build_service(

@@ -14,6 +14,7 @@ from molecule.cli.client.disk_scrub import wait_for_scrub
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, checked_filters, confirm
 from molecule.client import routes
+from molecule.model.responses.erasure import PINNED_UPLOADS
 
 _Repeated = Annotated[tuple[str, ...], Parameter(negative=())]
 
@@ -101,13 +102,20 @@ def erase(
             return
         body["cancel"] = cancel
         if plan or not yes:
-            _request(cluster, environments, body | {"plan": True}, shared, is_final=plan)
+            reports = _request(cluster, environments, body | {"plan": True}, shared)
             if plan:
+                _show(reports, shared)
                 return
             confirm("Permanently erase this data?", assume_yes=False)
-        reports = _request(cluster, environments, body, shared, is_final=True)
-        if wait:
-            wait_for_scrub(cluster)
+        reports = _request(cluster, environments, body, shared)
+        try:
+            if wait:
+                _scrub(cluster, reports)
+        except Failure:
+            reports = [{**report, "complete": False} for report in reports]
+            raise
+        finally:
+            _show(reports, shared)
     if incomplete := [report["environment"] for report in reports if not report["complete"]]:
         raise Failure(
             f"some data was not erased or not searched in {', '.join(incomplete)}",
@@ -115,13 +123,27 @@ def erase(
         )
 
 
+def _scrub(cluster: ClusterClient, reports: Sequence[Mapping[str, Any]]) -> None:
+    """Scrub the disks, and raise `Failure` if uploads that may have the person are left."""
+    voters = wait_for_scrub(cluster)["voters"]
+    kinds = {each["kind"] for report in reports for each in report.get("not_searched") or ()}
+    if PINNED_UPLOADS in kinds and any(voter["pinned_documents"] for voter in voters):
+        raise Failure(
+            "recent uploads that may have the person's data are still on disk",
+            hint="run the command again after `limits.document_pin_ms` (one hour by default)",
+        )
+
+
+def _show(reports: Sequence[Mapping[str, Any]], shared: CommonOptions) -> None:
+    if shared.output != "table":
+        output.show({"items": reports}, form=shared.output)
+
+
 def _request(
     cluster: ClusterClient,
     environments: Sequence[str],
     body: Mapping[str, Any],
     shared: CommonOptions,
-    *,
-    is_final: bool,
 ) -> list[Mapping[str, Any]]:
     """Plan or erase in each environment, and print the reports."""
     reports: list[Mapping[str, Any]] = []
@@ -134,8 +156,6 @@ def _request(
             output.print_table(report["erased"], ("kind", "location", "count"))
         _print_obstacles("not erased", report["kept"])
     _print_unsearched(reports)
-    if is_final and shared.output != "table":
-        output.show({"items": reports}, form=shared.output)
     return reports
 
 
@@ -151,7 +171,8 @@ def _print_unsearched(reports: Sequence[Mapping[str, Any]]) -> None:
     lines = []
     for each in (each for report in reports for each in report.get("not_searched") or ()):
         executions = f"{output.pluralize(each['count'], 'execution')} of {each['location']}: "
-        lines.append(f"not searched: {executions if each['count'] else ''}{each['explanation']}")
+        verdict = "still on disk" if each["kind"] == PINNED_UPLOADS else "not searched"
+        lines.append(f"{verdict}: {executions if each['location'] else ''}{each['explanation']}")
     for line in dict.fromkeys(lines):
         output.print_status(line)
 

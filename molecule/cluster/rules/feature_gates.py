@@ -87,6 +87,7 @@ FIELDS: Final[dict[str, int]] = {
     "EraseData.rewritten_executions": 9,
     "EraseData.rewritten_letters": 9,
     "EraseData.seen_index": 9,
+    "Payload.uploads": 9,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

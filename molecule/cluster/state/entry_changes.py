@@ -169,6 +169,8 @@ class Changes:
     transitions: list[Transition] = field(default_factory=list)
     documents: dict[Digest, int] = field(default_factory=dict)
     """The new reference count of each document whose count this entry changed."""
+    uploads: tuple[str, ...] = ()
+    """The uploads of triggers that have got the reference for which they were pinned."""
     touched: dict[ExecutionId, None] = field(default_factory=dict)
     """Executions that changed in any way, in order. Code that waits for an execution to change
     checks these.

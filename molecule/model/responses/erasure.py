@@ -1,10 +1,13 @@
 """The responses about erasures and exports of one person's data."""
 
-from typing import Any, NotRequired
+from typing import Final, Any, NotRequired
 
 from typing_extensions import TypedDict
 
 from molecule.model.responses.sensitivity import BusinessKey, Metadata, Payload
+
+PINNED_UPLOADS: Final = "pinned_uploads"
+"""The kind of `UnsearchedData` that counts documents which a scrub cannot remove yet."""
 
 
 class ErasureGroup(TypedDict):

@@ -14,7 +14,7 @@ from molecule.model.operations.executions import CANCEL_EXECUTION
 from molecule.model.responses.erasure import ErasureReport
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.record_store import RecordStore
-from molecule.node.erasure import coverage
+from molecule.node.erasure import coverage, pinned_uploads
 from molecule.node.erasure.eraser import Eraser, Result, is_due
 from molecule.node.erasure.export import Exporter
 from molecule.node.erasure.findings import NOT_OWNED, Finding, Kind, Obstacle, count_text, groups
@@ -67,6 +67,9 @@ class ErasureHandlers:
         not_searched = search.coverage.not_searched()
         if gaps := sorted({each["location"] for each in not_searched if each["gap"]}):
             notes.append(f"some executions of {', '.join(gaps)} were not searched")
+        if not is_plan and (pinned := await pinned_uploads.search(self._sources, search.subject)):
+            not_searched += pinned
+            notes.append("recent uploads that may have the person stay on disk for now")
         is_gone = all(each.obstacle is Obstacle.EXCLUDED for each in kept)
         erased_text = f"{'would erase' if is_plan else 'erased'} {count_text(result.erased)}"
         return ErasureReport(

@@ -14,6 +14,7 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.removal import Fetch
 from molecule.node.erasure.subject import Subject
+from molecule.storage.documents.store import DocumentStore
 from molecule.storage.row_types import DeadLetterRow
 from molecule.storage.state_store import StateStore
 
@@ -33,6 +34,7 @@ class Sources:
     payloads: PayloadStore
     until_flushed: Callable[[], Awaitable[None]]
     records: RecordStore
+    documents: DocumentStore
 
     def dead_letters(self) -> DeadLetterReader:
         """Return a new reader of dead letters."""

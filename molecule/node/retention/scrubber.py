@@ -100,7 +100,8 @@ class Scrubber:
                 if slot == "input" and payload is not None and payload.HasField("stored")
             )
             erasures = map(record_removal.upload_name, result.changes.rewrites)
-            self.documents.note_references(result.changes.documents, (*accepted, *erasures))
+            uploads = (*accepted, *erasures, *result.changes.uploads)
+            self.documents.note_references(result.changes.documents, uploads)
             if self._used_meanwhile is not None:
                 counts = result.changes.documents
                 self._used_meanwhile.update(digest for digest in counts if counts[digest])

@@ -1,7 +1,8 @@
-"""Submit a trigger's large input under the execution id that it was uploaded for.
+"""Connect a trigger's uploads with the commands that refer to them.
 
-Voters pin an upload until they see its execution accepted. Each id is used once, so an upload whose
-id is forgotten, or is spent on a rejected submission, keeps its pin for the full time.
+Voters pin an upload until they see its id accepted, as that of an execution or in a payload's
+`uploads`. Each id is used once, so an upload whose id is forgotten, or is spent on a rejected
+command, keeps its pin for the full time.
 """
 
 from typing import Final
@@ -32,6 +33,13 @@ class TriggerUploads:
         return reference
 
     def take_execution_id(self, payload: c.Payload, trigger_token: int) -> str:
-        """Return the id for a submission with this input."""
+        """Return the id for a submission with this input, and name the uploads of its parts."""
         uploaded_for = self._executions.pop((trigger_token, payload.stored.digest), None)
+        self.name_uploads(payload, trigger_token)
         return uploaded_for or new_execution_id(wall_ms())
+
+    def name_uploads(self, payload: c.Payload, trigger_token: int) -> None:
+        """Add the ids of its documents' uploads to a payload that is about to be proposed."""
+        for part in (payload.stored, *payload.refers_to):
+            if name := self._executions.pop((trigger_token, part.digest), None):
+                payload.uploads.append(name)

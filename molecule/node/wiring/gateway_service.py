@@ -96,6 +96,7 @@ from molecule.node.workers.socket_service import serve_worker
 from molecule.node.workers.streams import WorkerStreams
 from molecule.rpc.local.frames import GATEWAY_SERVICE, WORKER_SERVICE
 from molecule.rpc.local.server import LocalServer, Service
+from molecule.storage.documents.store import DocumentStore
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
@@ -112,6 +113,7 @@ class GatewayDependencies:
     forwarder: Forwarder
     submit: Submitter
     payloads: PayloadStore
+    documents: DocumentStore
     replica_locator: ReplicaLocator
     backups: BackupRunner
     retention: RetentionApi
@@ -370,7 +372,14 @@ def _build_actions(
 def _build_erasure(deps: GatewayDependencies) -> ErasureComponents:
     return ErasureComponents(
         deps.config,
-        Sources(deps.state, deps.store, deps.payloads, deps.replica.until_flushed, deps.records),
+        Sources(
+            deps.state,
+            deps.store,
+            deps.payloads,
+            deps.replica.until_flushed,
+            deps.records,
+            deps.documents,
+        ),
         records=deps.records,
         forwarder=deps.forwarder,
         barrier=_build_barrier(deps),

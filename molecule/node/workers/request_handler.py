@@ -316,6 +316,8 @@ class WorkerRequestHandler:
             submit.group.environment = submit.environment
             submit.group.process = submit.process
             submit.group.trigger_token = submit.token
+            for letter in submit.group.bad_records:
+                self._trigger_uploads.name_uploads(letter.payload, submit.token)
             commands.append(c.Command(version=1, record_group=submit.group))
         result = await self._forwarder.propose_with_retry(commands, within_s=self._within_s)
         answer = w.CallAnswer()

@@ -77,8 +77,13 @@ class Unreferenced:
 
     released: Mapping[str, int]
     """Those whose pin has expired or has served its purpose, with the time of their last put."""
-    pinned: int
-    """The number of the others, to which a reference may still come."""
+    awaited: Collection[str]
+    """The others, to which a reference may still come."""
+
+    @property
+    def pinned(self) -> int:
+        """The number of documents that a scrub must leave."""
+        return len(self.awaited)
 
 
 class DocumentStore:
@@ -246,7 +251,7 @@ class DocumentStore:
         expired_ms = now_ms - self._limits.document_pin_ms
         await self.save_references()
         await self._write(self._disk.forget_references, expired_ms)
-        after, released, pinned = "", {}, 0
+        after, released, pinned = "", {}, []
         while page := await self._run_in(self._writer, self._disk.use_times, after, _BATCH_SIZE):
             after = page[-1][0]
             for digest, touched_ms, referenced_ms in page:
@@ -255,7 +260,7 @@ class DocumentStore:
                 if touched_ms <= expired_ms or touched_ms < referenced_ms:
                     released[digest] = touched_ms
                 else:
-                    pinned += 1
+                    pinned.append(digest)
         return Unreferenced(released, pinned)
 
     async def delete(

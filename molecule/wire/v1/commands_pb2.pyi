@@ -559,6 +559,7 @@ class Payload(_message.Message):
     INLINE_FIELD_NUMBER: _builtins.int
     STORED_FIELD_NUMBER: _builtins.int
     REFERS_TO_FIELD_NUMBER: _builtins.int
+    UPLOADS_FIELD_NUMBER: _builtins.int
     inline: _builtins.bytes
     @_builtins.property
     def stored(self) -> Global___DocumentRef: ...
@@ -566,16 +567,21 @@ class Payload(_message.Message):
     def refers_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
         """Documents that the body refers to, for reference counting."""
 
+    @_builtins.property
+    def uploads(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The names under which a trigger uploaded these documents. They do not affect the state."""
+
     def __init__(
         self,
         *,
         inline: _builtins.bytes = ...,
         stored: Global___DocumentRef | None = ...,
         refers_to: _abc.Iterable[Global___DocumentRef] | None = ...,
+        uploads: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["body", b"body", "inline", b"inline", "stored", b"stored"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["body", b"body", "inline", b"inline", "refers_to", b"refers_to", "stored", b"stored"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["body", b"body", "inline", b"inline", "refers_to", b"refers_to", "stored", b"stored", "uploads", b"uploads"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_body: _TypeAlias = _typing.Literal["inline", "stored"]  # noqa: Y015
     _WhichOneofArgType_body: _TypeAlias = _typing.Literal["body", b"body"]  # noqa: Y015

@@ -96,6 +96,7 @@ def count_references(
         return inline_summary(size)
     refs = [payload.stored] if stored else []
     refs.extend(payload.refers_to)
+    changes.uploads += tuple(payload.uploads)
     for ref in refs:
         add_reference(state, changes, digest=ref.digest, size_bytes=ref.size_bytes)
     return PayloadSummary(size, tuple(Digest(ref.digest) for ref in refs))

@@ -49,10 +49,13 @@ class Voter:
             **dict.fromkeys(("driver", "store", "key", "sweep", "archive_through")),
         )
 
-    def accept_and_purge(self, execution):
+    def accept_and_purge(self, execution, uploads=()):
         self.state.time_ms += 1
         changes = Mock(
-            documents={self.digest: 1}, payloads=[PayloadRow(execution, "input", self.payload)]
+            documents={self.digest: 1},
+            payloads=[PayloadRow(execution, "input", self.payload)],
+            rewrites=(),
+            uploads=uploads,
         )
         self.scrubber.entry_applied(Mock(changes=changes, outcomes=()))
 
@@ -107,6 +110,21 @@ async def test_each_trigger_ends_only_its_own_pin(voter):
     for token in (1, 1, 2):
         assert await voter.survives_scrub()
         voter.accept_and_purge(uploads.take_execution_id(voter.payload, token))
+    assert not await voter.survives_scrub()
+
+
+async def test_a_part_stays_until_each_of_its_uploads_was_accepted(voter):
+    uploads = TriggerUploads(voter.payloads)
+
+    async def submission():
+        await uploads.put(voter.content, 1)
+        payload = c.Payload(inline=b"[]", refers_to=[voter.payload.stored])
+        return uploads.take_execution_id(payload, 1), payload.uploads
+
+    first, delayed = await submission(), await submission()
+    for each in (first, first, delayed):
+        assert await voter.survives_scrub()
+        voter.accept_and_purge(*each)
     assert not await voter.survives_scrub()
 
 

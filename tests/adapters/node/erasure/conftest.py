@@ -24,7 +24,14 @@ class ErasureFixture(RetentionFixture):
         barrier = ReadBarrier(self.flush, WITHIN_S)
         self.components = ErasureComponents(
             node.config,
-            Sources(lambda: node.state, node.store, node.payloads, self.flush, self.records),
+            Sources(
+                lambda: node.state,
+                node.store,
+                node.payloads,
+                self.flush,
+                self.records,
+                node.documents,
+            ),
             records=self.records,
             forwarder=node.forwarder,
             barrier=barrier,
