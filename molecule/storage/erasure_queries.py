@@ -87,6 +87,10 @@ class ErasureQueries:
         sql = "SELECT execution FROM history_track WHERE name = ?"
         return await self._column(sql, _LINK_PREFIX + execution)
 
+    async def received(self, execution: str) -> list[str]:
+        """Return the links of the queue items and collected documents that an execution got."""
+        return await self._column("SELECT link FROM handovers WHERE execution = ?", execution)
+
     async def attempts(self, origin: str) -> list[str]:
         """Return the finished retries, resumes and redrives of an execution."""
         return await self._names(

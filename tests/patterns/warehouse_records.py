@@ -97,9 +97,8 @@ async def check_erasure(
     others = [row for row in rows if MARKER not in row]
     assert len(others) == len(rows) - 1, "one dead letter must have the marker"
     assert await marked_files(), "the disks must have the marker before the erasure"
-    # The Parquet file cannot be searched, and the shop's rows may have the same number elsewhere.
-    excluded = ["export-sales-table", "load-shop-sales"]
-    subject = {"key_name": "sale", "key_value": str(sale), "exclude": excluded}
+    # The Parquet file cannot be searched.
+    subject = {"key_name": "sale", "key_value": str(sale), "exclude": ["export-sales-table"]}
     report = await cluster.post(f"/api/v1/environments/{environment}/erase", subject)
     assert report.is_success, report.text
     assert report.json()["complete"], report.text

@@ -1,6 +1,6 @@
 """The responses about erasures and exports of one person's data."""
 
-from typing import Final, Any, NotRequired
+from typing import Any, Final, NotRequired
 
 from typing_extensions import TypedDict
 

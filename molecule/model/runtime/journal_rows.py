@@ -9,6 +9,10 @@ DEAD_LETTER_OWNER: Final = "letter/"
 """Precedes a dead letter's id in the `execution` of a row whose content is only key digests."""
 AFTER_ALL_IDS: Final = "~"
 """Sorts after every character of `first_id` and `last_id`."""
+ANY_EFFECT: Final = ""
+"""Replaces the effect key in the links of an execution that has no journal to list its effects."""
+TAKEN: Final = "taken"
+"""The link that marks an execution which has received items through a step, not as its input."""
 
 
 class JournalRow(NamedTuple):

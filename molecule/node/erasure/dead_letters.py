@@ -10,6 +10,7 @@ from molecule.model.encoding import dead_letter_batches, payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.naming.ids import LetterId
 from molecule.model.records.journeys import UNREAD
+from molecule.node.erasure.content import positions
 from molecule.node.erasure.content.record_ids import RecordIds, lineage
 from molecule.node.erasure.content.removal import Fetch, Removal, is_documents
 from molecule.node.erasure.execution_payloads import wire_reference
@@ -71,7 +72,7 @@ class DeadLetterSearch:
 
     async def _search(self, row: DeadLetterRow, ids: RecordIds) -> AsyncIterator[Finding]:
         subject, text = self._subject, await self._sources.letter_content(row)
-        labels = (row.document, row.error, row.execution)
+        labels = (positions.text_without(row.error), row.execution)
         if (match := await self._match_edit(row)) is Match.OWN:
             yield self._whole(row, match)
             return

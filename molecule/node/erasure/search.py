@@ -12,11 +12,11 @@ from molecule.cluster.handlers.data import erasure_commands
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, LetterId
-from molecule.model.runtime.journal_rows import link_of
 from molecule.node.erasure import coverage, design_data, shared_data
 from molecule.node.erasure.dead_letters import DeadLetterSearch
 from molecule.node.erasure.execution_payloads import INPUT
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
+from molecule.node.erasure.forwarded_items import ForwardedItems
 from molecule.node.erasure.lineage import Lineage, Member
 from molecule.node.erasure.shared_data import paced
 from molecule.node.erasure.shared_executions import Family, SharedExecutions
@@ -51,10 +51,11 @@ class Search:
         """The executions whose first document has the key."""
         self._families: dict[str, Family] = {}
         """By origin, the executions that this run searches by record."""
-        self._items: set[str] = set()
-        """The links of the queue items that were made from one of the person's records."""
+        self._items = ForwardedItems(sources, subject)
         self._dispatched: set[str] = set()
         """The executions that were dispatched with one of the person's records."""
+        self._consumers: set[str] = set()
+        """The executions whose whole input is the person's queue items or collected documents."""
         self._searched_again: set[str] = set()
         self._examined: set[str] = set()
 
@@ -76,6 +77,8 @@ class Search:
                 await self._examine_other(name)
         for name in sorted(self._searched_again | self.related):
             await self._examine_other(name)
+        if self._has_key:
+            await self._follow_items()
         records = await self._records() if self._has_key else []
         if self.known - {member.id for member in members}:
             members = await self._members()
@@ -145,6 +148,7 @@ class Search:
         family = await self._contents.read(members, self._keyed)
         await self._note_handovers(family)
         if await self._is_own(family, member.origin):
+            self._families.pop(member.origin, None)
             self.known.update(members)
             self.shared.difference_update(members)
             return
@@ -161,17 +165,43 @@ class Search:
                     self._dispatched.add(child)
                     self.related.add(child)
                 else:
-                    self._items.add(item := link_of(name, link.get("effect_key", "")))
-                    self.related.update(await self._sources.store.records.receivers(item))
+                    await self._items.add_effect(name, link.get("effect_key", ""))
+
+    async def _follow_items(self) -> None:
+        """Add the executions that received only the person's items, along chains of any length."""
+        followed: set[str] = set()
+        while True:
+            await self._members()
+            for name in sorted(self.known - followed):
+                followed.add(name)
+                await self._items.add_execution(name)
+            receivers = set(self._items.receivers)
+            for name in sorted(receivers - self.known):
+                member = await self._lineage.member(name)
+                if member is None or member.accepted_at_ms > self.subject.until_ms:
+                    continue
+                self.related.add(name)
+                if name not in self._consumers and await self._items.is_whole_input(name):
+                    self._consumers.add(name)
+                    self._examined.discard(name)
+                await self._examine(name)
+            if self.known <= followed and receivers == self._items.receivers:
+                return
 
     async def _is_own(self, family: Family, origin: str) -> bool:
         members, first = family.members, family.rewrites.get(origin)
         # A redrive has the keys of its origin, whichever document it carries.
-        is_keyed = origin in self._dispatched or any(
-            one.id in self._keyed and (one.id == origin or not one.begins_at)
-            for one in members.values()
+        is_keyed = (
+            origin in self._dispatched
+            or origin in self._consumers
+            or any(
+                one.id in self._keyed and (one.id == origin or not one.begins_at)
+                for one in members.values()
+            )
         )
-        if not (is_keyed or (first and first.is_all_own)) or family.has_others():
+        if not (is_keyed or (first and first.is_all_own)):
+            return False
+        if origin not in self._consumers and family.has_others():
             return False
         has_input = bool(family.ids or (first and INPUT in first.removals))
         others = [await self._letters.name_others(name, has_input=has_input) for name in members]

@@ -1,15 +1,17 @@
 """Search the data that belongs to no execution: tables, queues and the cluster's own records."""
 
 import asyncio
-from collections.abc import AsyncIterator, Container, Iterable, Iterator
-from typing import Final, TypeVar
+from collections.abc import AsyncIterator, Iterable, Iterator
+from typing import Any, Final, TypeVar
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
+from molecule.model.encoding import lossless_json, payload, queue_items
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
+from molecule.node.erasure.forwarded_items import ForwardedItems
 from molecule.node.erasure.sources import Sources
-from molecule.node.erasure.subject import Match, Subject, scalar_fields
+from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c
 
 _T = TypeVar("_T")
@@ -24,7 +26,7 @@ async def paced(values: Iterable[_T]) -> AsyncIterator[_T]:
         yield value
 
 
-async def search(sources: Sources, subject: Subject, links: Container[str]) -> list[Finding]:
+async def search(sources: Sources, subject: Subject, links: ForwardedItems) -> list[Finding]:
     """Return the shared data that contains the subject's key, and the items with `links`."""
     state = sources.state()
     return [
@@ -61,8 +63,14 @@ def _queue_location(state: ClusterState, name: QueueName) -> str:
     return collection.process if collection else name.queue
 
 
+def _item_value(text: str, *, is_document: bool) -> Any:
+    if is_document:
+        return payload.decode_value(text.encode())["value"]
+    return queue_items.unpack(lossless_json.loads_stored(text))[0]
+
+
 async def _queue_items(
-    sources: Sources, subject: Subject, links: Container[str]
+    sources: Sources, subject: Subject, links: ForwardedItems
 ) -> AsyncIterator[Finding]:
     state = sources.state()
     for name, queue in list(state.item_queues.items()):
@@ -72,8 +80,12 @@ async def _queue_items(
         queue_key = collection.key.strip('"') if collection else name.queue
         async for item in paced(queue.items.values()):
             match = subject.match(location, item.value, (item.key, queue_key))
-            if item.link in links and subject.key_name not in dict(scalar_fields(item.value)):
-                match = Match.OWN
+            if item.link in links and match is not Match.OWN:
+                linked = links.match(
+                    {item.link}, _item_value(item.value, is_document=bool(collection))
+                )
+                if linked is not Match.NONE:
+                    match = Match.OWN if location in subject.include else linked
             if match is Match.NONE and await sources.mention(subject, item.digests):
                 match = Match.OWN if location in subject.include else Match.MENTION
             if match is Match.NONE or item.put_at_ms > subject.until_ms:

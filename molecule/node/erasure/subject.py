@@ -12,6 +12,7 @@ import orjson
 
 from molecule.model.encoding import lossless_json
 from molecule.model.records import journal
+from molecule.node.erasure.content import positions
 
 ERASED: Final = "(erased)"
 _DISTINCTIVE_LENGTH: Final = 6
@@ -95,6 +96,8 @@ class Subject:
         """Classify a JSON value that is stored under `keys` in a table, queue or process."""
         keys = tuple(keys)
         if not self.is_mentioned(content, *keys):
+            return Match.NONE
+        if not self.is_mentioned(positions.json_without(content), *keys):
             return Match.NONE
         if location in self.include:
             return Match.OWN

@@ -195,7 +195,7 @@ def take(
     _mark_dirty(changes, name, item.serial)
     queue = state.item_queues[name]
     queue.withdraw(item)
-    record_journals.hand_over(item.link, execution.id, changes)
+    record_journals.hand_over(item.link, execution.id, changes, is_input=False)
     queue.items[item.serial] = replace(
         item, holder=execution.id, effect=effect, tries_max=tries_max
     )

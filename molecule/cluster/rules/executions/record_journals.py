@@ -57,14 +57,26 @@ def index_dead_letter(dead_letter: str, keys: bytes, changes: Changes) -> None:
 
 
 def link(state: ClusterState, execution: Execution, effect_key: str) -> str:
-    """Return the link for an item that an effect adds. It is empty unless keys are tracked."""
-    version = state.versions[execution.process, execution.version]
-    if state.rules_version < _LINK_RULES or not version.tracked:
+    """Return the link for an item that an effect adds. It is empty if no search can need it."""
+    if state.rules_version < _LINK_RULES:
         return ""
-    return journal_rows.link_of(part_ids.parent_of(execution.id) or execution.id, effect_key)
+    name = part_ids.parent_of(execution.id) or execution.id
+    if state.versions[execution.process, execution.version].tracked:
+        return journal_rows.link_of(name, effect_key)
+    # An execution whose input came from another one may be passing on a tracked record.
+    owner = state.executions.get(name, execution)
+    is_relay = (
+        owner.idempotency_key.startswith("queue/")
+        or owner.actor.startswith(("execution:", "collect:"))
+        or owner.origin not in ("", owner.id)
+    )
+    return journal_rows.link_of(name, journal_rows.ANY_EFFECT) if is_relay else ""
 
 
-def hand_over(item_link: str, receiver: str, changes: Changes) -> None:
+def hand_over(item_link: str, receiver: str, changes: Changes, *, is_input: bool = True) -> None:
     """Record the execution that has received an item, if the item has a link."""
     if item_link:
-        changes.handovers.append(HandoverRow(part_ids.parent_of(receiver) or receiver, item_link))
+        name = part_ids.parent_of(receiver) or receiver
+        changes.handovers.append(HandoverRow(name, item_link))
+        if not is_input:
+            changes.handovers.append(HandoverRow(name, journal_rows.TAKEN))

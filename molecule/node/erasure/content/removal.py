@@ -132,7 +132,7 @@ class Removal:
 
     def _is_one_record(self, value: Any) -> bool:
         subject = self._subject
-        is_flat = isinstance(value, dict) and not _is_table(value)
+        is_flat = isinstance(value, dict) and not is_table(value)
         return is_flat and subject.is_distinctive and subject.is_field_of(value)
 
     def _with_value(self, entry: _Entry, value: Any) -> _Entry:
@@ -362,13 +362,13 @@ def _has_rows(value: Any) -> bool:
     """Return whether a value is a list or a file that could consist of records."""
     if isinstance(value, str):
         return "\n" in value or value.startswith(("[", "{", "<"))
-    return isinstance(value, Stored | bytes | list) or _is_table(value)
+    return isinstance(value, Stored | bytes | list) or is_table(value)
 
 
-def _is_table(value: Any) -> bool:
+def is_table(value: Any) -> bool:
     """Return whether a value has a list of objects."""
     if isinstance(value, dict):
-        return any(map(_is_table, value.values()))
+        return any(map(is_table, value.values()))
     return isinstance(value, list) and any(isinstance(item, dict) for item in value)
 
 
