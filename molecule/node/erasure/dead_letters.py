@@ -4,12 +4,14 @@ import asyncio
 from collections.abc import AsyncIterator, Container, Mapping
 from dataclasses import replace
 from functools import partial
+from typing import Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.model.encoding import dead_letter_batches, payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.naming.ids import LetterId
 from molecule.model.records.journeys import UNREAD
+from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER
 from molecule.node.erasure.content import positions
 from molecule.node.erasure.content.record_ids import RecordIds, lineage
 from molecule.node.erasure.content.removal import Fetch, Removal, is_documents
@@ -26,6 +28,8 @@ from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import ERASED, Match, Subject
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
+
+_SET_ASIDE_MAX: Final = 100_000
 
 
 class DeadLetterSearch:
@@ -65,10 +69,22 @@ class DeadLetterSearch:
         keys = set(await self._queries.dead_letters_with(subject.environment, subject.key_value))
         for name in ids:
             keys.update(await self._queries.dead_letters_of(name))
-        async for row in self._sources.dead_letters().stored_in(sorted(keys)):
-            if row.execution not in skipped and row.at_ms <= subject.until_ms:
-                async for finding in self._search(row, ids.get(row.execution, unknown)):
-                    yield finding
+        set_aside = await self._set_aside()
+        async for row in self._sources.dead_letters().stored_in(sorted(keys | set_aside)):
+            is_searched = row.environment == subject.environment and row.execution not in skipped
+            if not is_searched or row.at_ms > subject.until_ms:
+                continue
+            own = ids.get(row.execution, unknown)
+            if (row.log_index, row.position) in set_aside:
+                own = RecordIds({row.document}, is_unique=True)
+            async for finding in self._search(row, own):
+                yield finding
+
+    async def _set_aside(self) -> set[tuple[int, ...]]:
+        """Return the log index and position of each trigger's dead letter that has the key."""
+        records = self._sources.store.records
+        owners = await records.set_aside_with_key(self._subject.digest, limit=_SET_ASIDE_MAX)
+        return {tuple(map(int, one.removeprefix(DEAD_LETTER_OWNER).split("."))) for one in owners}
 
     async def _search(self, row: DeadLetterRow, ids: RecordIds) -> AsyncIterator[Finding]:
         subject, text = self._subject, await self._sources.letter_content(row)

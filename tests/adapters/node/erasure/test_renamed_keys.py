@@ -3,6 +3,7 @@
 import orjson
 import pytest
 
+from molecule.cluster.rules.executions import fencing
 from molecule.model.document import Document
 from molecule.model.encoding import payload
 from molecule.model.operations.erasure import ERASE
@@ -12,6 +13,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.node_client import journal_encoding
 from tests.adapters.node.erasure.test_erasure import child_of, reasons
 from tests.adapters.node.erasure.test_records import stored_text
+from tests.adapters.node.one_node import ENVIRONMENT
 from tests.fakes.executions import documents
 
 pytestmark = pytest.mark.slow
@@ -97,7 +99,7 @@ async def test_taking_the_persons_item_does_not_make_an_execution_theirs(site):
     await load(site, [OWN, OTHER])
     token = await site.node.start("taker", input=given(OTHER))
     take = c.TakeItems(
-        execution="taker", token=token, queue="load", effect_key="t", count=1, tries_max=1
+        execution="taker", token=token, queue="load", effect_key="t", count=1, tries=1
     )
     await site.node.commit_command(take_items=take)
     await end(site, "taker", token)
@@ -112,6 +114,7 @@ async def test_a_collected_list_is_erased_only_if_it_has_no_one_else(site, is_al
             execution=name,
             token=token,
             step="all",
+            key="1",
             effect_key=effect,
             document=document,
             count=2,
@@ -145,6 +148,25 @@ async def test_ids_and_positions_are_no_mentions(site, name, properties, error, 
     assert reasons(await site.act(ERASE, **KEY)) == expected
     await site.act(ERASE, **KEY, include=["orders"])
     assert (OTHER["who"] in await stored_text(site)) != is_mention
+
+
+async def test_a_line_that_a_trigger_set_aside_is_found_by_its_tracked_key(site, monkeypatch):
+    monkeypatch.setattr(fencing, "may_fire", lambda *_: True)
+    for environment, row in ((ENVIRONMENT, OWN), (ENVIRONMENT, OTHER), ("far", OWN)):
+        line, keys = f"{row['id']},{row['who']} in {environment}", key_digests("order", [row["id"]])
+        group = c.RecordGroup(
+            group=f"{environment}/{keys.hex()}",
+            environment=environment,
+            process="orders",
+            rejected=1,
+        )
+        group.bad_records.add(document="0", step="trigger", payload=given(line), keys=keys)
+        await site.node.commit_command(record_group=group)
+    assert (await site.act(ERASE, **KEY))["complete"]
+    text = await stored_text(site)
+    assert f"Person4711x in {ENVIRONMENT}" not in text
+    assert "Person4711x in far" in text
+    assert f"Other in {ENVIRONMENT}" in text
 
 
 async def test_a_pinned_upload_is_reported_only_if_it_has_the_value(site):
