@@ -300,3 +300,12 @@ async def test_drafts_captures_and_worker_caches_lose_the_person(site):
     caches.forget_erased(erasure_serial(state))
     assert caches.get(key) == (False, None)
     assert reasons(await site.act(ERASE, **person(2))) == {("draft", "in_source")}
+
+
+async def test_a_numeric_key_does_not_match_the_position_of_a_rejected_row(site):
+    await run(site, READ, RENAME, WRITE)
+    before = await readable(site)
+    for value in ("7", "8"):
+        report = await site.act(ERASE, key_name="patient", key_value=value)
+        assert report["complete"], report
+    assert await readable(site) == before
