@@ -34,6 +34,7 @@ _ADJUSTMENTS = {
     "http.download.path": {"path": "/read/${@}"},
     "http.download.sha256": {"path": "/read/file"},
     "http.download.to": {"path": "/read/file"},
+    "http.download.url": {"path": None, "query": None},
     "http.paginate.body": {"method": "POST"},
     "http.paginate.items": {"path": "/read/page"},
     "http.paginate.more": {"path": "/read/page", "items": "[name]"},

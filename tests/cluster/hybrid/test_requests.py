@@ -96,6 +96,7 @@ async def test_the_hub_gives_the_same_response_as_the_site(east, call, name, sta
     relayed = await call(name, headers, json=body)
     direct = await east.request("POST", f"/in/{ENVIRONMENT}/{name}", headers=headers, json=body)
     assert relayed.status_code == status, relayed.text
+    assert direct.headers.pop("molecule-repeated-key") == "true"
     assert comparable(relayed) == comparable(direct)
 
 

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from aioftp import Code, StatusCodeError
+from paho.mqtt.client import ConnectFlags
 
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.mail.imap import FetchedMail, Mailbox, MailServer
@@ -110,7 +111,9 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
     session: Any = Session("localhost", 1883, tls_context=None, protocol=ProtocolVersion.V5)
     result: Any = Properties(PacketTypes.CONNACK)  # type: ignore[no-untyped-call]  # as it is there
     result.MaximumPacketSize = 200
-    session._on_connect(None, None, None, ReasonCode(PacketTypes.CONNACK), result)
+    session._on_connect(
+        None, None, ConnectFlags(session_present=False), ReasonCode(PacketTypes.CONNACK), result
+    )
     client: Mqtt = a_client("mqtt", '{url: "mqtt://localhost", tls: off}')
     client._session = session
     fence = Fence()

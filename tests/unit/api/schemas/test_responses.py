@@ -1,5 +1,6 @@
 """What OpenAPI says the node process answers is what its read models give, field for field."""
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -145,7 +146,7 @@ async def test_resource_is_told_as_the_node_process_gives_it(
     reads = QueryRouter(
         config=config,
         state=lambda: state,
-        store=unused,
+        store=SimpleNamespace(records=unused),
         payloads=unused,
         leader=lambda: "n1",
         members=lambda: {"voters": ["n1"], "learners": []},
