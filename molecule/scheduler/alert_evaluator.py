@@ -51,11 +51,13 @@ class ActiveAlert(NamedTuple):
     id: str
     alert: Alert
     labels: Labels
+    value: float = 0
 
     @property
     def text(self) -> str:
         """The alert's summary, with its labels filled in."""
-        return alert_catalog.render_text(self.alert.summary, dict(self.labels))
+        summary = alert_catalog.render_text(self.alert.summary, dict(self.labels))
+        return summary + self.alert.describe_extent(f"{self.value:.0f}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,8 +140,8 @@ class AlertEvaluator:
             matching = evaluate_condition(
                 alert.condition, metrics, self._history, now_s=now_s, wall_s=wall_s
             )
-            for labels in matching:
-                yield ActiveAlert(alert_id(alert.name, labels), alert, labels)
+            for labels, value in matching.items():
+                yield ActiveAlert(alert_id(alert.name, labels), alert, labels, value)
 
 
 def alert_id(name: str, labels: Labels) -> str:

@@ -677,7 +677,8 @@ groups:
       owner: processes
       product: molecule
     annotations:
-      summary: The source of {{ $labels.process }} discarded input before its trigger read it.
+      summary: The source of {{ $labels.process }} discarded input before its trigger read it. The gap
+        has {{ $value }} or more messages.
       first: Run `molecule process show {{ $labels.process }}` to see the extent, and have that input
         sent again.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"

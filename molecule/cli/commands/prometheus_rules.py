@@ -84,7 +84,7 @@ def _rule(alert: Alert, faster: int) -> dict[str, Any]:
         "keep_firing_for": f"{max(1, _KEEP_FIRING_S // faster)}s",
         "labels": {"severity": alert.severity, "owner": alert.owner, "product": PRODUCT},
         "annotations": {
-            "summary": _to_label_template(alert.summary),
+            "summary": _to_label_template(alert.summary) + alert.describe_extent("{{ $value }}"),
             "first": _to_label_template(alert.first_action),
             "runbook": alert.runbook_url(PUBLIC_URL),
         },

@@ -47,11 +47,17 @@ class Alert:
     """The first thing an operator should do when the alert fires."""
     muted_in_maintenance: bool = False
     """True if the alert is suppressed during maintenance, when its condition is expected."""
+    extent: str = ""
+    """A sentence after the summary, in which `{value}` is the value of the condition."""
 
     @property
     def runbook(self) -> str:
         """The path of the alert's runbook, relative to the repository root."""
         return f"docs/runbooks/{self.name}.md"
+
+    def describe_extent(self, value: str) -> str:
+        """Return the text to append to the summary, if there is any."""
+        return f" {self.extent.format(value=value)}" if self.extent else ""
 
     def runbook_url(self, public_url: str = "") -> str:
         """Return the URL at which nodes serve the runbook. By default, it has no host."""
@@ -580,6 +586,7 @@ _TICKETS: Final = (
         Threshold("molecule_trigger_gap_messages", 0),
         "The source of {process} discarded input before its trigger read it.",
         "Run `molecule process show {process}` to see the extent, and have that input sent again.",
+        extent="The gap has {value} or more messages.",
     ),
     Alert(
         "ReplicationSlotBehind",

@@ -59,6 +59,8 @@ def expected(case: Case) -> dict[str, Any]:
         labels["instance"] = labels.pop("node")
     result = rule(case.alert)
     annotations = annotations_of(case.alert)
+    if case.alert == "SourceGap":
+        annotations["summary"] = annotations["summary"].replace("{{ $value }}", "20")
     for name, value in case.labels.items():
         annotations = {
             key: text.replace(f"{{{{ $labels.{name} }}}}", value)

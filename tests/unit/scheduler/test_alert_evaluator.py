@@ -178,3 +178,11 @@ def test_a_test_that_was_acknowledged_or_silenced_does_not_fire_for_ever() -> No
     for _ in range(10):
         leader.look(voters(down=0))
     assert not leader.state
+
+
+def test_a_gap_alert_gives_its_extent() -> None:
+    leader, gap = Leader(), Reading("molecule_trigger_gap_messages", (("process", "sync"),), 20.0)
+    for _ in range(2):
+        leader.look({"n1": [gap]})
+    (alert,) = (one for one in leader.state.values() if one.name == "SourceGap")
+    assert alert.text.endswith("read it. The gap has 20 or more messages.")
