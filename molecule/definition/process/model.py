@@ -310,6 +310,7 @@ class StepFlow:
     """Whether the output cannot be attributed to single inputs."""
     is_unpacked: bool
     """Whether the input was combined and then split again."""
+    combines: bool
 
 
 @dataclass(frozen=True, slots=True)

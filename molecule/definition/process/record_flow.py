@@ -71,6 +71,7 @@ def _walk(
             is_final,
             _is_opaque(step),
             at.is_unpacked,
+            step_roles.combines(step),
         )
         for undo in [one for one in step_roles.nested(step.undo) if step_roles.delivers(one)][-1:]:
             flows[undo.path] = replace(

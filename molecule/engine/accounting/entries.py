@@ -22,6 +22,7 @@ def heading(run: Run, flow: StepFlow, kind: Kind, detail: str = "", marks: int =
     facts = flow.facts
     for mark, applies in (
         (Mark.FINAL, flow.is_final and kind in _ENDS),
+        (Mark.COMBINES, flow.combines),
         (Mark.HANDLER, facts.is_handler),
         (Mark.TARGET, facts.role == Role.TARGET),
         (Mark.BY_POSITION, flow.is_unpacked or (facts.packer and _redrives_member(run))),

@@ -21,10 +21,14 @@ def on_error(run: Run, sequence: Sequence, document: Document, kind: Kind, code:
     set_aside(run, node, [document], kind, code, marks=Mark.WHOLE if is_whole else 0)
 
 
-def on_diverted(run: Run, sequence: Sequence) -> None:
+def on_diverted(run: Run, sequence: Sequence, document: Document | None = None) -> None:
     """Account for a document that leaves the current step, because a `try` handles it."""
     sequence.left += 1
-    run.ledger.count(sequence.steps[sequence.index].path, "diverted")
+    path, ledger = sequence.steps[sequence.index].path, run.ledger
+    ledger.count(path, "diverted")
+    flow = None if isinstance(sequence.inner, Effects) else ledger.flow.steps.get(path)
+    if ledger.journal and flow and document:
+        entries.add(run, entries.heading(run, flow, Kind.DIVERTED), [document])
 
 
 def on_caught(run: Run, block: Try, items: SequenceOf[Document], code: str | None = None) -> None:

@@ -146,7 +146,7 @@ def apply_on_error(
     match node.on_error:
         case OnError.FAIL:
             if error_catching.catch_document(run, sequence, document, failure):
-                failure_accounting.on_diverted(run, sequence)
+                failure_accounting.on_diverted(run, sequence, document)
                 return []
             run.fail_step(sequence, failure)
             return None

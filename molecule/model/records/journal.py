@@ -43,6 +43,8 @@ class Kind(StrEnum):
     """Their children are the rows of a source. `detail` names the file, if there is one."""
     NUMBERED = "numbered"
     """Their ids differ from their row numbers."""
+    DIVERTED = "diverted"
+    """They are missing from the step's output because a `try` handles their errors."""
     FILTERED = "filtered"
     COMBINED = "combined"
     """They continue in the documents `into`. Without those, they cannot be followed."""
@@ -69,6 +71,8 @@ class Mark(IntFlag):
     WHOLE = 8
     """A block failed for all its documents, of which some may already be written."""
     TARGET = 16
+    COMBINES = 32
+    """The ids of the step's output may all descend from its first input."""
 
 
 @dataclass(slots=True)

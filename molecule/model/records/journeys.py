@@ -63,6 +63,7 @@ class _Follower:
         self._journal, self.journey, self._carriers = journal, journey, [carrier]
         self._name = carrier.name
         self._latest: dict[tuple[Kind, str], Event] = {}
+        self._diverted: dict[str, set[str]] = {}
         self._opaque: set[str] = set()
         """The steps after which the record can only be recognised by its key."""
         self._ended_at: set[str] = set()
@@ -156,6 +157,11 @@ class _Follower:
         (execution, entry), events = self._journal[at], self.journey.events
         heading, kind = entry.heading, Kind(entry.heading.kind)
         failed = [one.unresolved for one in events if one.step == heading.step and one.unresolved]
+        if kind is Kind.DIVERTED:
+            self._diverted.setdefault(heading.step, set()).update(entry.ids.take(indexes))
+            return
+        if heading.step in self._diverted:
+            failed.append(self._diverted[heading.step])
         if failed and kind in (Kind.FILTERED, Kind.COMBINED):
             indexes = [
                 index for index in indexes if not any(entry.ids[index] in one for one in failed)
@@ -167,8 +173,9 @@ class _Follower:
         is_piece = not descends(carrier.name, names[0])
         if kind is Kind.REDRIVEN:
             self._ended_at.discard(heading.step)
-        elif kind in (Kind.FILTERED, Kind.REJECTED, Kind.DROPPED) and not is_piece:
-            self._ended_at.add(heading.step)
+        elif kind in (Kind.FILTERED, Kind.REJECTED, Kind.DROPPED):
+            if heading.marks & Mark.COMBINES and not is_piece:
+                self._ended_at.add(heading.step)
         elif kind is Kind.COMBINED and entry.into is None:
             self._opaque.add(heading.step)
             self._ended_at.add(heading.step)
@@ -210,6 +217,7 @@ class _Follower:
     def _start_again(self) -> None:
         """Mark all errors as taken up again, because the record was read once more."""
         self._latest.clear()
+        self._diverted.clear()
         self._ended_at.clear()
         for event in self.journey.events:
             event.unresolved.clear()

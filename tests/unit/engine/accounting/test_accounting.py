@@ -237,3 +237,11 @@ def test_the_key_of_a_whole_load_counts_its_pieces(load):
 def test_a_caught_record_has_its_error_code(load):
     run = load(f"{{id: t, type: try, each: true, body: [{STRICT}], catch: [{{steps: [{SEND}]}}]}}")
     assert trace("A3", run)[0].events[0].detail == "data"
+
+
+def test_a_caught_record_is_not_filtered_and_may_continue(load):
+    body = "{id: each, type: split, path: '[n + 1]'}"
+    catch = "{steps: [{id: note, type: log, message: bad}]}"
+    block = f"{{id: t, type: try, each: true, body: [{body}], catch: [{catch}]}}"
+    run = load(block, SEND, rows=[*ROWS, {"no": "B", "n": "x"}])
+    assert [event.kind for event in trace("B", run)[0].events] == ["caught", "delivered"]
