@@ -22,7 +22,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StaleToken, StepError
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations
-from molecule.triggers.watch.object_folder import ObjectFolder
 from tests.components.builders import REGISTRY, Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.connectors import seaweedfs_server, tcp_proxy
@@ -322,12 +321,12 @@ async def test_a_move_that_broke_off_behind_its_copy_is_finished_by_the_successo
 ) -> None:
     await server.bucket().put_async("flights-1.csv", b"a\nx\n")
 
-    async def dies(self: ObjectFolder, name: str) -> None:
+    async def dies(name: str, version: Any) -> bool:
         raise Died
 
     cluster = Cluster(finished=True)
     with monkeypatch.context() as patched:
-        patched.setattr(ObjectFolder, "delete", dies)
+        patched.setattr(client, "delete_version", dies)
         await live(client, cluster)
     assert names(server)[2:] == ["done/flights-1.csv", "flights-1.csv"]
     await live(client, cluster)
