@@ -72,6 +72,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "performance-restate": partial(performance, "performance-restate"),
     "performance-dlt": partial(performance, "performance-dlt"),
     "performance-loads": partial(performance, "performance-loads"),
+    "performance-tracing": partial(performance, "performance-tracing"),
     "performance-bulk-scale": partial(performance, "performance-bulk-scale"),
     "performance-backlog": partial(performance, "performance-backlog"),
     "performance-limits": partial(performance, "performance-limits"),
