@@ -16,6 +16,9 @@ const CUSTOMERS = [
   "99999999999,Alan Turing,alan@example.com,active",
   "1,Ada King,Ada@example.com,active",
 ];
+const NOT_WIDENED =
+  "Columns that you or release 0.4.0 created do not widen: " +
+  "if the value is right, change the type of id in the database";
 const TOO_LARGE = `${CUSTOMERS[5]},"id: value ""99999999999"" is out of range for type integer"`;
 
 test.describe.configure({ timeout: 240_000 });
@@ -75,7 +78,7 @@ test(
     expect(errorLines(cluster.folder)).toEqual([
       "id,name,email,status,reason",
       "x3,Grace Hopper,grace@example.com,active,the id must be a whole number",
-      TOO_LARGE,
+      TOO_LARGE.replace(/"$/, `. ${NOT_WIDENED}"`),
     ]);
     expect(user.clicks).toBeLessThanOrEqual(25);
   },
