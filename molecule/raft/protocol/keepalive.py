@@ -182,8 +182,15 @@ class KeepAlives:
         skipped = self.context.standby_learners
         if now >= self._standby_next_at:
             skipped, self._standby_next_at = frozenset(), self.next_at
+        # A standby replica's response only shows that it is alive, which a recent one still does.
+        recently = now - timing.election_max / 2
+        excused = [
+            peer
+            for peer in self.context.standby_learners
+            if peer in skipped or self.rounds.last_contact_time(peer) > recently
+        ]
         responders = self.rounds.choose_responders(
-            take_turns=is_idle and has_slack, skipped=skipped
+            take_turns=is_idle and has_slack, skipped=excused
         )
         for peer in self.context.others:
             if peer in skipped:

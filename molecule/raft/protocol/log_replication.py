@@ -20,7 +20,7 @@ from molecule.wire.v1.raft_pb2 import Append, AppendAnswer, RaftFrame
 
 _SLOW_START_BYTES = 32 * 1024
 """The size of the first append after a link was lost while it carried a larger one."""
-_STANDBY_BATCH_SECONDS: Final = 0.1
+_STANDBY_BATCH_SECONDS: Final = 0.2
 """How long the leader collects entries for a standby replica that was up to date."""
 
 

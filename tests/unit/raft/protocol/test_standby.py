@@ -15,7 +15,7 @@ def with_standby(names: str) -> tuple[Voters, str]:
     for name in names:
         group.add_empty_node(name)
         group.change(AddLearner(Member(name, f"{name}:1", f"{name}1", standby=True)), at=leader)
-    group.run(0.25)
+    group.run(0.5)
     return group, leader
 
 
@@ -32,7 +32,7 @@ def test_entries_wait_for_the_next_batch_unless_they_are_flushed() -> None:
     assert replica.standby_index == replica.commit_index
 
     group.commit(b"third", at=leader, ticket=3)
-    group.run(0.11)
+    group.run(0.21)
     assert group.data("x") == [b"first", b"second", b"third"]
 
 
@@ -56,7 +56,7 @@ def test_a_demoted_voter_keeps_following_and_never_leads() -> None:
     for name in others:
         group.change(Demote(name), at=leader)
     group.commit(b"later", at=leader)
-    group.run(0.15)
+    group.run(0.25)
     group.cut(leader)
     group.run(1.3)
     assert [group.data(name) for name in others] == [[b"later"]] * 2
