@@ -32,30 +32,39 @@ class UnsupportedValue(ValueError):
     """A cell or column type cannot be represented in a document."""
 
 
-def cell_readers(columns: Iterable[tuple[str, Any]]) -> list[CellReader]:
-    """Return a cell converter for each `(column name, DuckDB type)` pair."""
-    return [_or_null(_reader(name, kind)) for name, kind in columns]
+def cell_readers(columns: Iterable[tuple[str, Any]], *, stored: bool = False) -> list[CellReader]:
+    """Return a cell converter for each `(column name, DuckDB type)` pair.
+
+    A `stored` NaN or infinity is data, and becomes a string. A computed one is an error.
+    """
+    return [_or_null(_reader(name, kind, stored=stored)) for name, kind in columns]
 
 
 def _or_null(read: CellReader) -> CellReader:
     return lambda cell: None if cell is None else read(cell)
 
 
-def _reader(name: str, kind: Any) -> CellReader:
+def _reader(name: str, kind: Any, *, stored: bool) -> CellReader:
+    if stored and kind.id in {"float", "double"}:
+        return lambda cell: _to_document_value(name, cell if math.isfinite(cell) else Decimal(cell))
     if str(kind) == "JSON":
         return lambda cell: _to_document_value(name, lossless_json.loads(cell))
     if kind.id in _LOSSLESS_TYPES:
         return lambda cell: _to_document_value(name, cell)
     if kind.id in {"list", "array"}:
-        (item,) = cell_readers([(name, kind.children[0][1])])
+        (item,) = cell_readers([(name, kind.children[0][1])], stored=stored)
         return lambda cell: [item(each) for each in cell]
     if kind.id == "struct":
         parts = dict(
-            zip((part for part, _ in kind.children), cell_readers(kind.children), strict=True)
+            zip(
+                (part for part, _ in kind.children),
+                cell_readers(kind.children, stored=stored),
+                strict=True,
+            )
         )
         return lambda cell: {part: read(cell[part]) for part, read in parts.items()}
     if kind.id == "map" and str(kind.children[0][1]) == "VARCHAR":
-        _, item = cell_readers(kind.children)
+        _, item = cell_readers(kind.children, stored=stored)
         return lambda cell: {key: item(each) for key, each in cell.items()}
     raise UnsupportedValue(
         f"column {name} has type {kind}, which a document cannot represent; cast it to VARCHAR"

@@ -3,7 +3,6 @@
 Invariant: no digit is lost. A value that does not fit its declared type is a data error.
 """
 
-import base64
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -12,7 +11,6 @@ from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, format_value
-from molecule.model import error_text
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.exact_number import ExactNumber
 
@@ -177,10 +175,4 @@ def _text(value: Any) -> str:
 
 def json_text(value: Any) -> str:
     """Return a value as JSON, with bytes as base64 strings."""
-    return lossless_json.dumps(value, default=_in_json).decode()
-
-
-def _in_json(value: Any) -> str:
-    if isinstance(value, bytes):
-        return base64.b64encode(value).decode()
-    raise TypeError(f"a document cannot contain {error_text.kind_of(value)}")
+    return lossless_json.dumps_outgoing(value).decode()

@@ -49,6 +49,8 @@ class FieldType(NamedTuple):
 
 
 BINARY: Final = Family.BINARY.value
+NOT_NULL: Final = frozenset({"json not null", "jsonb not null"})
+"""The types whose null is the JSON value `null`, and not SQL's NULL."""
 _NAMED: Final = {
     name: FieldType(family)
     for family, names in {
@@ -65,7 +67,7 @@ _NAMED: Final = {
         Family.TIMESTAMP_WITH_ZONE: "timestamp with time zone",
         Family.INTERVAL: "interval",
         Family.UUID: "uuid",
-        Family.JSON: "json",
+        Family.JSON: ",".join(("json", *NOT_NULL)),
     }.items()
     for name in (family.value, *names.split(","))
 } | {
@@ -114,6 +116,16 @@ def is_binary(declared: str) -> bool:
     return parse(declared).family is Family.BINARY
 
 
+def not_null(declared: str) -> str:
+    """Return the type of the value `null` in a JSON column of this type."""
+    return "json not null" if declared.lower() == "json" else "jsonb not null"
+
+
+def nullable(declared: str) -> str:
+    """Reverse `not_null`, and return any other type unchanged."""
+    return declared.removesuffix(" not null")
+
+
 def nest(types: FieldTypes) -> str:
     """Return the declared type of an object with these fields, or of a list of such objects."""
     return orjson.dumps(types, default=dict).decode() if types else ""
@@ -137,6 +149,8 @@ def widest(types: Collection[str]) -> str:
     """Return a type that holds the values of all these distinct types, or "" if there is none."""
     if len(types) <= 1:
         return next(iter(types), "")
+    if not NOT_NULL.isdisjoint(types):
+        return widest({nullable(declared).lower() for declared in types})
     families = {parse(declared).family for declared in types}
     if families == {Family.INTEGER, Family.DECIMAL}:
         return Family.DECIMAL.value
@@ -157,6 +171,11 @@ def shared_type(types: Sequence[str], values: Sequence[Any]) -> str:
         return widest(distinct)
     if any(map(unnest, distinct)):
         return nest(_shared_fields(types, values))
+    if distinct & NOT_NULL:
+        shared = shared_type([nullable(own).lower() for own in types], values)
+        of_nulls = {own for own, value in zip(types, values, strict=True) if value is None}
+        is_json = parse(shared).family is Family.JSON
+        return not_null(shared) if is_json and of_nulls <= NOT_NULL else shared
     pairs = [pair for pair in zip(types, values, strict=True) if pair[1] is not None]
     shared = widest({declared for declared, _ in pairs} - {""} or distinct - {""})
     untyped = [value for declared, value in pairs if not declared]

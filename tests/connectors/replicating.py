@@ -77,6 +77,7 @@ class Replica(FakeCluster):
 
         def store(rows):
             batches.append(rows.values())
+            self.last_batch = rows
             return Batch(DocumentRef("0" * 64, 1), count=len(rows), row_bytes=1)
 
         async def read_shared_group(name):

@@ -19,7 +19,9 @@ import pytest
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replication import comparison
 from molecule.connectors.sql.replication.cell_forms import form_for
+from molecule.connectors.support.warehouses._from_arrow import to_column
 from molecule.connectors.support.warehouses.target import SQL_TYPE
+from molecule.model.encoding import json_nulls
 from molecule.model.runtime.replicated_tables import TableState
 from tests.components.builders import a_client
 
@@ -131,3 +133,13 @@ def test_json_is_compared_by_value(declared: str, stored: str) -> None:
     form = form_for(declared, pa.field("c", pa.string(), metadata={SQL_TYPE: stored}))
     cells = form.of_target(pa.array(['{"b": 1, "a": 2.0}', '"1"']))
     assert form.of_source([{"a": 2, "b": 1}, "1"]) == cells != form.of_source([{"a": 2, "b": 1}, 1])
+
+
+def test_json_null_is_read_back_and_compared_as_a_value() -> None:
+    field, stored = (
+        pa.field("a", pa.string(), metadata={SQL_TYPE: "jsonb"}),
+        pa.array(["null", None]),
+    )
+    column, form = to_column(field, stored), form_for("jsonb", field)
+    assert column.values == [None, None]
+    assert form.of_source(json_nulls.cells_of(column)) == form.of_target(stored) == ["null", None]

@@ -4,9 +4,12 @@ from contextlib import suppress
 from functools import partial
 from typing import ClassVar
 
+import pyarrow as pa
 import pytest
 import pytest_asyncio
 
+from molecule.connectors.support.warehouses._to_arrow import to_array
+from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.model.errors import StepError
 from molecule.sdk import testing as kit
 from molecule.sdk.testing.triggers import TriggerCrashed
@@ -236,3 +239,14 @@ class TestSqlReplicate(kit.Conformance):
     async def trigger_login(self, replica, postgresql):
         replica.client = a_client("sql", postgresql.settings(), {"env:PGWORD": "wrong"})
         yield kit.RejectedLogin(replica.sync())
+
+
+@on_both
+async def test_a_change_tells_json_null_from_sql_null(replica):
+    await replica.sync("CREATE TABLE c (id int PRIMARY KEY, facts json)")
+    padding = "".join(f", ({number}, '1')" for number in range(3, 20))
+    await replica.sync(f"INSERT INTO c VALUES (1, 'null'), (2, NULL){padding}")
+    column = replica.last_batch.fields()["row"].field("facts")
+    declared = replica.state("c").columns["facts"]
+    array, reasons = to_array(column, pa.field("facts", pa.string()), declared, TypeTable())
+    assert (array.to_pylist()[:3], reasons) == (["null", None, "1"], {})

@@ -6,10 +6,11 @@ from typing import Any, Final, Protocol
 
 from molecule.model.document import Batch
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes
+from molecule.model.field_types import NO_TYPES, NOT_NULL, FieldTypes
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 
 SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
@@ -103,8 +104,9 @@ class ListBuilder:
             if not self._parts and not any(self._value_types):
                 return tuple(self._values)
             rows = self._pending_rows()
-            self.types = rows.types
-            return tuple(rows.values())
+            if not any(map(_has_both_nulls, (rows.columns or {}).values())):
+                self.types = rows.types
+                return tuple(rows.values())
         self._flush()
         return tuple(self._batches)
 
@@ -153,3 +155,8 @@ class ListBuilder:
         self._batches.append(batch)
         self._rows_max = max(1, min(self.size.rows, BATCH_BYTES // max(batch.row_bytes, 1)))
         self._on_progress(self.count, self.share)
+
+
+def _has_both_nulls(column: Column) -> bool:
+    """Return whether a column needs a type for each row, which only a batch can carry."""
+    return column.declared not in NOT_NULL and json_nulls.may_be_in(column)

@@ -27,6 +27,7 @@ from molecule.component.formats.records import (
     UnreadableInput,
 )
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import FieldTypes, nest
@@ -85,7 +86,7 @@ def _select(
         texts = ", ".join(f"{name}::VARCHAR AS {name}" for name in map(quoted, exact))
         cursor = memory.execute(_SELECT_ALL.replace("*", f"* REPLACE ({texts})"))
     columns = [(str(column[0]), column[1]) for column in cursor.description]
-    read = dict(zip(declared, cell_readers(columns), strict=True))
+    read = dict(zip(declared, cell_readers(columns, stored=True), strict=True))
     read.update(dict.fromkeys(exact, _instant))
     pages: Iterator[list[Any]] = iter(lambda: cursor.fetchmany(_BATCH_ROWS), [])
     if has_wide_decimals:
@@ -132,6 +133,9 @@ def _block(
                 column = Column(list(map(to, cells)), declared=kind)
             except UnsupportedValue:
                 return None
+        if kind == "JSON":
+            marked = list(map(_marked, cells, column.values))
+            column = json_nulls.column_of(marked, kind, column.values)
         columns[name] = column
         lengths = list(map(len, map(str, cells))) if kind not in _SHORT_TYPES else None
         size_bytes += sum(lengths) if lengths else len(cells)
@@ -158,4 +162,11 @@ def _record(
         return BadRecord(
             number, line, f"the row is longer than the limit of {bytes_max} characters", b""
         )
+    if "JSON" in types.values():
+        cells = zip(value, map(_marked, row, value.values()), strict=True)
+        types = json_nulls.row_types(cells, types)
     return Record(number, line, value, size, types=types)
+
+
+def _marked(cell: Any, value: Any) -> Any:
+    return json_nulls.JSON_NULL if value is None and cell is not None else value

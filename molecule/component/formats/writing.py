@@ -26,6 +26,7 @@ from molecule.component.formats.layouts import (
     XmlLayout,
 )
 from molecule.component.formats.parquet_database import missing_library_error
+from molecule.component.formats.text_cells import with_text_cells
 from molecule.component.formats.xml.writing import format_xml
 from molecule.component.json_schema import Schema
 from molecule.expression.expression import data_error
@@ -46,10 +47,11 @@ BATCH_FORMATS: Final = (
     *BINARY_FORMATS,
 )
 """The formats that `write_batches` supports."""
-_ROW_FORMATS: Final = ("csv", "fixed_width", "xml", "excel", "parquet", *BINARY_FORMATS)
+_TEXT_CELL_FORMATS: Final = ("csv", "fixed_width", "xml", "excel")
+_ROW_FORMATS: Final = (*_TEXT_CELL_FORMATS, "parquet", *BINARY_FORMATS)
 _json_line: Final = partial(
     orjson.dumps,
-    default=lossless_json.serializable,
+    default=partial(lossless_json.serializable, default=lossless_json.as_base64),
     option=orjson.OPT_PASSTHROUGH_SUBCLASS | orjson.OPT_APPEND_NEWLINE,
 )
 
@@ -96,7 +98,7 @@ def write(
         value = conform_value(value, schema)
         types, schema = schema.types(value), None
     if format_ == "json":
-        return _json(lossless_json.dumps, value)
+        return _json(lossless_json.dumps_outgoing, value)
     values = value if isinstance(value, list) else [value]
     if format_ == "json_lines":
         return _json(_json_lines, values)
@@ -129,6 +131,9 @@ def write_batches(
         return
     if schema is not None:
         table, layout = _conformed(table, format_, layout, schema)
+    if format_ in _TEXT_CELL_FORMATS:
+        batches, convert = table.batches, partial(with_text_cells, is_flat=format_ != "xml")
+        table = Table(table.count, lambda: map(convert, batches()))
     if isinstance(layout, ParquetLayout):
         try:
             from molecule.component.formats.writers.parquet import write_parquet
@@ -171,6 +176,12 @@ def _pieces(table: Table, format_: str, charset: str, layout: Layout | None) -> 
 
 
 def _json(serialize: Callable[[Any], bytes], value: Any) -> bytes:
+    if bytes in map(type, value if isinstance(value, list) else (value,)):
+        raise data_error(
+            "the document is the content of a file, which cannot be written as JSON; set "
+            "`format: bytes` to write it unchanged",
+            field="format",
+        )
     try:
         return serialize(value)
     except orjson.JSONEncodeError as error:
@@ -187,7 +198,7 @@ def _json_lines(values: list[Any]) -> bytes:
 def _json_array(table: Table) -> Iterator[bytes]:
     yield b"["
     for index, values in enumerate(table.values()):
-        yield (b"," if index else b"") + _json(lossless_json.dumps, values)[1:-1]
+        yield (b"," if index else b"") + _json(lossless_json.dumps_outgoing, values)[1:-1]
     yield b"]"
 
 
@@ -209,7 +220,7 @@ def _rows_to_check(table: Table) -> Iterator[Any]:
 
 
 def _is_flat(column: Column) -> bool:
-    return column.kind is not Kind.ANY or {dict, list, bytes}.isdisjoint(map(type, column.values))
+    return column.kind is not Kind.ANY or {dict, list}.isdisjoint(map(type, column.values))
 
 
 def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list[str]:
@@ -229,10 +240,10 @@ def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list
             )
         names.update(dict.fromkeys(row))
         for name, item in row.items():
-            if isinstance(item, dict | list | bytes):
+            if isinstance(item, dict | list):
                 raise data_error(
                     f"format {format_} cannot write the field {name}, because it is an "
-                    "object, a list or bytes",
+                    "object or a list; map its parts to fields, or convert it with `$string`",
                     field=name,
                 )
     return list(names)

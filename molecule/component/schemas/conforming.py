@@ -182,6 +182,8 @@ def _types(shape: Shape, values: list[Any] | None, depth: int) -> FieldTypes:
         declared = field.type
         if declared.startswith(("date", "time")) and scalars.has_optional_zone(field):
             declared = scalars.zoned_type(field.family, [one.get(name) for one in objects])
+        elif not declared and field.innermost.family is Family.BINARY:
+            declared = f"{field_types.BINARY}[]"
         elif not declared and field.innermost.kind is Kind.OBJECT and depth < _TYPED_DEPTH_MAX:
             inner = None if values is None else [one.get(name) for one in objects]
             declared = field_types.nest(_types(field, inner, depth + 1))

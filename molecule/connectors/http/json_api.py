@@ -120,7 +120,9 @@ class JsonApi(Http):
         headers: Mapping[str, str] | None = None,
     ) -> Response:
         """Send `body` as JSON, or unchanged if it is bytes. `path` must be percent-encoded."""
-        content = body if body is None or isinstance(body, bytes) else lossless_json.dumps(body)
+        content = (
+            body if body is None or isinstance(body, bytes) else lossless_json.dumps_outgoing(body)
+        )
         message = {"method": method, "path": path, "headers": headers or {}, "content": content}
         return await self.fetch(Request(f"{method} {path.partition('?')[0]}", message), call)
 

@@ -137,7 +137,7 @@ def _default_type(value: Any, document: Document | None) -> str:
 
 def _json(value: Any) -> bytes:
     try:
-        return lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)
+        return lossless_json.dumps_outgoing(value, option=orjson.OPT_SORT_KEYS)
     except orjson.JSONEncodeError as error:
         raise _body_error(f"cannot be sent as JSON: {error}") from None
 

@@ -43,7 +43,7 @@ class _Parameter:
         if value is None and self.required:
             raise self.error("is required, but its value is null")
         if self.style == "json" and value is not None:
-            return lossless_json.dumps(value).decode()
+            return lossless_json.dumps_outgoing(value).decode()
         # Leaving out an item of a path would address another resource.
         return value if self.location == "path" else without_nulls(value)
 

@@ -140,7 +140,7 @@ class SqlCall:
                     client.dialect, connection, call.effect_key, list(rows)
                 )
         note = f"; {left_out} later results are output only with `results: all`" if left_out else ""
-        return Reply(values, f"{len(rows)} rows{note}", types=rows.types)
+        return Reply(values, f"{len(rows)} rows{note}", types=rows.shared_types())
 
     async def _read(
         self, client: Sql, connection: "AsyncConnection", returned: RoutineResults

@@ -71,7 +71,7 @@ def _needs_marks(declared: str) -> bool:
 def _marked(value: Any, declared: str) -> Any:
     if type(value) is list and is_binary(declared.rstrip("[]")):
         return [_marked(item, BINARY) for item in value]
-    if type(value) is list and declared.endswith("[]") and _needs_marks(declared):
+    if type(value) is list and _needs_marks(declared):
         return [_marked(item, Family.JSON) for item in value]
     if type(value) is str and parse(declared).family is Family.JSON:
         return JsonString(value)

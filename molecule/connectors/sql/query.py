@@ -20,7 +20,7 @@ from molecule.connectors.sql.typed_rows import TypedRows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES, FieldTypes, parse
+from molecule.model.field_types import NO_TYPES, FieldTypes, nullable, parse
 
 _LOOKUP_S_MAX: Final = 1.0
 
@@ -95,14 +95,14 @@ class SqlQuery:
         if builder is None or not self.reads_batches:
             rows = await _read_in_memory(client, self._statement, values, call)
             return Reply(
-                shape_output(list(rows), self._rows), f"{len(rows)} rows", types=rows.types
+                shape_output(list(rows), self._rows), f"{len(rows)} rows", types=rows.shared_types()
             )
         started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
         try:
             if was_lookup:
                 limit = min(client.rows_max, builder.size.short_list_max)
                 few = await read_at_most(client, self._statement, values, call, limit)
-                if few is not None:
+                if few is not None and all(each is few.types for each in few.row_types()):
                     count = len(few)
                     return Reply(tuple(few), f"{count} rows", types=self._with_sizes(few.types))
             output, count = await read_all(client, self._statement, values, call, builder=builder)
@@ -115,7 +115,7 @@ class SqlQuery:
     def _with_sizes(self, types: FieldTypes) -> FieldTypes:
         """Add the lengths and scales that PostgreSQL reports only for a streamed result."""
         return dict(types) | {
-            name: streamed
+            name: nullable(streamed)
             for name, streamed in self._streamed_types.items()
             if parse(types.get(name, "")) == (parse(streamed).family, None, 0)
         }
@@ -135,7 +135,8 @@ class SqlQuery:
             types = call.list_builder.types
         else:
             rows = await _read_in_memory(client, statement, values, call)
-            output, count, types = shape_output(list(rows), self._rows), len(rows), rows.types
+            output, count = shape_output(list(rows), self._rows), len(rows)
+            types = rows.shared_types()
             if rows:
                 await asyncio.to_thread(lambda: load.observe(Rows.of_values(rows).columns or {}))
         return Reply(output, f"{count} rows, {await load.finish()}", types=types)

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.dialects.first_rows import FirstRows, Result
 from molecule.connectors.sql.rows import read_rows
-from molecule.model.field_types import NO_TYPES, FieldTypes
+from molecule.model.encoding import json_nulls
+from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -17,6 +18,19 @@ class TypedRows(list[dict[str, Any]]):
 
     names: Sequence[str] = ()
     types: FieldTypes = NO_TYPES
+    fetched: Sequence[Any] = ()
+    """The driver's rows, which tell JSON's `null` from SQL's NULL."""
+
+    def row_types(self) -> list[FieldTypes]:
+        """Return the field types of each row."""
+        if {"json", "jsonb"}.isdisjoint(self.types.values()):
+            return [self.types] * len(self)
+        cells = (dict(zip(self.names, row, strict=True)).items() for row in self.fetched)
+        return [json_nulls.row_types(each, self.types) for each in cells]
+
+    def shared_types(self) -> FieldTypes:
+        """Return the field types that hold for all rows."""
+        return shared_fields(self.row_types(), self) or self.types
 
 
 async def read_typed_rows(
@@ -31,7 +45,7 @@ async def read_typed_rows(
     if values is None:
         return None
     rows = TypedRows(values)
-    rows.names = list(map(str, first.names))
+    rows.names, rows.fetched = list(map(str, first.names)), fetched
     if first.description is not None:
         types = await first.description.types(connection, fetched)
         by_name = dict(zip(rows.names, types, strict=True))

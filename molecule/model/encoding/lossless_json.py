@@ -5,6 +5,7 @@ nesting than it can serialize. All JSON that can contain documents therefore goe
 module, which represents such numbers as `ExactNumber`.
 """
 
+import base64
 import json
 import re
 from collections.abc import Callable, Mapping
@@ -58,6 +59,18 @@ def dumps(value: Any, *, default: Callable[[Any], Any] | None = None, option: in
         default=serializable if default is None else partial(serializable, default=default),
         option=option | orjson.OPT_PASSTHROUGH_SUBCLASS,
     )
+
+
+def dumps_outgoing(value: Any, *, option: int = 0) -> bytes:
+    """Serialize a document's value for another system, with bytes as base64 strings."""
+    return dumps(value, default=as_base64, option=option)
+
+
+def as_base64(value: Any) -> str:
+    """Return the text form of bytes. Raises `TypeError` for any other value."""
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    raise TypeError(f"a document cannot contain {error_text.kind_of(value)}")
 
 
 def normalize(value: Any) -> Any:

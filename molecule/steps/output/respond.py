@@ -133,7 +133,7 @@ def _encode_body(value: Any) -> tuple[str, bytes]:
     if isinstance(value, str):
         return "text/plain; charset=utf-8", value.encode()
     try:
-        return "application/json", lossless_json.dumps(value)
+        return "application/json", lossless_json.dumps_outgoing(value)
     except TypeError as error:
         raise _response_error(f"the body cannot be sent as JSON: {error}") from None
 

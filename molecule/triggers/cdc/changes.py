@@ -155,7 +155,8 @@ class ChangeReader:
         values = await self._convert(session, changes)
         previous = self._held and replace(self._held, after=plan)
         documents = [_document(change, values) for change in changes]
-        self._held = Batch(documents, plan, self._start, [change.types for change in changes])
+        types = map(event_types.settle_nulls, documents, (change.types for change in changes))
+        self._held = Batch(documents, plan, self._start, list(types))
         return previous
 
     async def _convert(self, session: Session, changes: Sequence[_Change]) -> _Values:

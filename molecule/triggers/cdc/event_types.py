@@ -1,9 +1,10 @@
 """The types of a change event's columns, where JSON values do not show them."""
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Any, Final
 
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest
+from molecule.model.encoding import json_nulls
+from molecule.model.field_types import NO_TYPES, FieldTypes, nest, unnest
 from molecule.triggers.cdc.session import STABLE_TYPES
 
 _MODIFIER_OFFSET: Final = 4
@@ -21,6 +22,18 @@ def of_columns(columns: Iterable[tuple[str, str]]) -> FieldTypes:
     """Return the field types of a table's events, given each column's name and type."""
     row = nest({name: declared for name, declared in columns if declared})
     return dict.fromkeys(("key", "row", "old"), row) if row else NO_TYPES
+
+
+def settle_nulls(event: dict[str, Any], types: FieldTypes) -> FieldTypes:
+    """Replace each `JSON_NULL` in an event with None, and return the types that record it."""
+    for part in ("key", "row", "old"):
+        if (row := event.get(part)) and json_nulls.JSON_NULL in row.values():
+            own = json_nulls.row_types(row.items(), unnest(types.get(part, "")))
+            types = {**types, part: nest(own)}
+            event[part] = {
+                at: None if one is json_nulls.JSON_NULL else one for at, one in row.items()
+            }
+    return types
 
 
 def size_bytes(types: FieldTypes) -> int:

@@ -8,6 +8,7 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.postgresql.catalog_types import TypeCatalog
 from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import json_nulls
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
@@ -112,7 +113,7 @@ class Session:
     async def _cast(self, texts: Collection[str], target: str) -> dict[str, Any]:
         statement = f"SELECT v, CAST(v AS {target}) FROM unnest($1::text[]) v"  # noqa: S608 - quoted by the server
         rows = await self.fetch(statement, list(texts))
-        return {text: document_value(value) for text, value in rows}
+        return {text: json_nulls.converted(value, document_value) for text, value in rows}
 
 
 @asynccontextmanager

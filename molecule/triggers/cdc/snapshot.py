@@ -4,7 +4,9 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.connectors.sql.dialects.postgresql.results import document_value
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.payload import encode_value
+from molecule.triggers.cdc import event_types
 from molecule.triggers.cdc.catalog import Table
 from molecule.triggers.cdc.position import BATCH_BYTES, Batch, Position
 from molecule.triggers.cdc.session import Session, quote
@@ -20,7 +22,8 @@ async def read_chunk(session: Session, table: Table, position: Position, rows_ma
     statement, arguments = _query(table, position, rows_max)
     async for page in session.pages(statement, *arguments):
         for key_texts, *cells in page:
-            row = dict(zip(table.columns, map(document_value, cells), strict=True))
+            converted = (json_nulls.converted(cell, document_value) for cell in cells)
+            row = dict(zip(table.columns, converted, strict=True))
             values.append(_document(table, row))
             size, last_key = size + len(encode_value(row)), key_texts
             if size >= BATCH_BYTES and not planned:
@@ -35,7 +38,8 @@ async def read_chunk(session: Session, table: Table, position: Position, rows_ma
         position, snapshot_after=last_key, planned_key=None, batches=position.batches + 1
     )
     plan = replace(position, planned_key=last_key)
-    return Batch(values, plan, after, [table.event_types] * len(values))
+    types = [event_types.settle_nulls(value, table.event_types) for value in values]
+    return Batch(values, plan, after, types)
 
 
 def _document(table: Table, row: dict[str, Any]) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 import hashlib
 import re
 from collections import Counter, defaultdict
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import asdict
 from typing import Any, Final, NamedTuple
@@ -12,6 +12,7 @@ from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable
+from molecule.model.field_types import NOT_NULL, unnest
 from molecule.triggers.cdc.position import parse_lsn
 from molecule.triggers.cdc.sources import SourceSettings, change_source
 from molecule.triggers.replication.publication import Publication
@@ -26,6 +27,8 @@ class Change(NamedTuple):
 
     order: list[int]
     event: dict[str, Any]
+    json_nulls: Sequence[str] = ()
+    """The columns of the new row that hold JSON's `null`."""
 
 
 class Checkpoint(NamedTuple):
@@ -83,12 +86,14 @@ class ChangeLog:
         async with aclosing(self._source.read(now_ms)) as batches:
             async for batch in batches:
                 changes = defaultdict(list)
-                for event in batch.values:
+                for event, types in zip(batch.values, batch.types, strict=True):
                     if (committed := parse_lsn(event["lsn"])) != lsn:
                         lsn = committed
                         counts.clear()
                     counts[event["table"]] += 1
-                    changes[event["table"]].append(Change([lsn, counts[event["table"]]], event))
+                    order, row = [lsn, counts[event["table"]]], unnest(types.get("row", ""))
+                    nulls = [name for name, declared in row.items() if declared in NOT_NULL]
+                    changes[event["table"]].append(Change(order, event, nulls))
                 yield changes
                 stored = {"source": asdict(batch.after), "lsn": lsn, "counts": dict(counts)}
                 self.checkpoint = Checkpoint(self.checkpoint.batches + 1, stored)

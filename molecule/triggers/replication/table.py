@@ -181,7 +181,7 @@ class Table:
         if not changes:
             return
         columns = state.columns
-        events = [_outgoing(change.event, state, columns, hasher) for change in changes]
+        events = [_outgoing(change, state, columns, hasher) for change in changes]
         if state.is_load_due or self.open >= _OPEN_MAX or None in events:
             self.require_load()
             return
@@ -242,7 +242,7 @@ class Table:
 
 
 def _outgoing(
-    event: dict[str, Any], state: TableState, columns: dict[str, str], hasher: Hasher | None
+    change: Change, state: TableState, columns: dict[str, str], hasher: Hasher | None
 ) -> dict[str, Any] | None:
     """Return the part of an event that may leave the source, or None if it cannot be merged."""
 
@@ -254,6 +254,7 @@ def _outgoing(
             kept |= {name: hasher.hash(kept[name]) for name in state.hashed if name in kept}
         return kept
 
+    event = change.event
     if event["op"] not in _ROW_OPERATIONS:
         return None
     unchanged = [name for name in event["unchanged"] if name in columns]
@@ -263,4 +264,6 @@ def _outgoing(
         key = {name: (row or old or {})[name] for name in state.key}
     except KeyError:  # The table had other columns at the time.
         return None
-    return {"op": event["op"], "key": key, "row": row, "old": old, "unchanged": unchanged}
+    outgoing = {"op": event["op"], "key": key, "row": row, "old": old, "unchanged": unchanged}
+    nulls = [name for name in change.json_nulls if name in columns and name not in state.hashed]
+    return outgoing | {"json_nulls": nulls} if nulls else outgoing

@@ -149,7 +149,7 @@ class WatermarkSource:
                 return (), waiting
             due = [*new, *view.up_to(self._order, until)]
             values = await view.rows(due, self._order, self._rows_max, exact=self._order[0])
-        return [self._row(value, values.types) for value in values], waiting
+        return list(map(self._row, values, values.row_types())), waiting
 
     def position_after(self, taken: Sequence[Row]) -> Any:
         """Return the position after the last of the rows."""
@@ -201,7 +201,7 @@ class WatermarkSource:
             view.one_of(key, late[: self._rows_max]),
         ]
         values = await view.rows(where, self._order, limit)
-        rows = (self._row(value, values.types) for value in values)
+        rows = map(self._row, values, values.row_types())
         new = [replace(row, position=None) for row in rows if _fingerprint(row) not in self._recent]
         return new[: self._rows_max]
 
@@ -288,7 +288,7 @@ class ChangeTableSource:
                 self._batch_keys = ()
             values = values or await view.rows(open_, (self._key,), self._rows_max)
             waiting = await view.count(open_) if values else 0
-        rows = [self._row(value, values.types) for value in values]
+        rows = list(map(self._row, values, values.row_types()))
         unacknowledged = [row for row in rows if _fingerprint(row) in self._taken]
         if unacknowledged:
             # The database became unavailable before these rows were acknowledged, possibly days

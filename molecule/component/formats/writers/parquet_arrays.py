@@ -7,6 +7,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.sql_columns import json_text
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.arrow_arrays import characters, pa, pc
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.field_types import Family, parse
@@ -92,7 +93,8 @@ def _converted(column: Column, type_: Any) -> Any | None:
     if column.is_arrow and column.kind is Kind.INTEGER and pa.types.is_integer(type_):
         return column.array.cast(type_)
     if type_ == pa.json_():
-        return pa.array([None if one is None else json_text(one) for one in column.values], type_)
+        cells = json_nulls.cells_of(column)
+        return pa.array([None if one is None else json_text(one) for one in cells], type_)
     if type_ in (pa.string(), pa.uuid()) or pa.types.is_temporal(type_):
         return _from_texts(column, type_) if column.kind is Kind.TEXT else None
     values, classes = column.values, set[type]({int})

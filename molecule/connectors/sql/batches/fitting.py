@@ -15,10 +15,11 @@ from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.expression.expression import data_error
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import FieldTypes
+from molecule.model.field_types import NOT_NULL, FieldTypes
 from molecule.model.runtime.failure_causes import FailureCause
 
 
@@ -64,6 +65,8 @@ class TableWrite:
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value, limit = row[source], self._limit(name)
+            if value is None and types.get(source) in NOT_NULL and self._holds_json(name):
+                value = "null"
             if limit is not None and (error := limit.error(name, value)):
                 raise error
             if name in self.json_columns:
@@ -100,7 +103,9 @@ class TableWrite:
             except StepError as error:
                 raise refuse_rows(dict.fromkeys(range(len(rows)), error)) from None
             given = rows.columns
-            return TableRows(len(rows), {names[at]: marked_column(given[at]) for at in names})
+            return TableRows(
+                len(rows), {names[at]: self._marked(names[at], given[at]) for at in names}
+            )
         whole, numbers = rows.as_column(), dict[tuple[str, ...], int]()
         shapes = [numbers.setdefault(tuple(row), len(numbers)) for row in whole.values]
         failed: Refusals = {}
@@ -111,7 +116,7 @@ class TableWrite:
         for source, name in dict.fromkeys(pair for each in resolved for pair in each.items()):
             has_field = [each.get(source) == name for each in resolved]
             column, mask = (
-                marked_column(whole.field(source)),
+                self._marked(name, whole.field(source)),
                 list(map(has_field.__getitem__, shapes)),
             )
             if name in columns:  # Other rows spell the field in another case.
@@ -121,6 +126,22 @@ class TableWrite:
             columns[name], present[name] = column, mask
         return TableRows(
             len(rows), columns, {at: has for at, has in present.items() if not all(has)}
+        )
+
+    def _marked(self, name: str, column: Column) -> Column:
+        marked = marked_column(column)
+        if not (json_nulls.may_be_in(column) and self._holds_json(name)):
+            return marked
+        pairs = zip(json_nulls.cells_of(column), marked.values, strict=True)
+        return Column(["null" if cell is json_nulls.JSON_NULL else one for cell, one in pairs])
+
+    def _holds_json(self, name: str) -> bool:
+        """Return whether a column stores JSON text. MariaDB's JSON is an alias of LONGTEXT."""
+        type_ = self.writer.columns[name]
+        return (
+            type_.lower().startswith(("json", "longtext"))
+            if isinstance(type_, str)
+            else type_.is_json
         )
 
     def resolve(self, fields: Collection[str]) -> dict[str, str]:

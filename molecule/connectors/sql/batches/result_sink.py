@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.errors import StepError
 
@@ -118,6 +119,9 @@ class ResultSink:
         columns = {}
         for name, declared, cells in zip(names, types, zip(*rows, strict=True), strict=True):
             is_unchanged = set(map(type, cells)) <= _UNCHANGED_TYPES
-            values = list(cells if is_unchanged else map(self._document_value, cells))
-            columns[name] = Column(values, declared=declared)
+            columns[name] = (
+                Column(list(cells), declared=declared)
+                if is_unchanged
+                else json_nulls.column_of(cells, declared, list(map(self._document_value, cells)))
+            )
         return columns, len(rows)

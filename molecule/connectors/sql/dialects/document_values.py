@@ -14,6 +14,7 @@ import uuid
 from typing import Any, Final
 
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.exact_number import exact_integer
 from molecule.model.errors import StepError
 
@@ -51,6 +52,8 @@ def to_document_value(value: Any) -> Any:
             return [to_document_value(item) for item in value]
         case dict():
             return {str(name): to_document_value(item) for name, item in value.items()}
+    if value is json_nulls.JSON_NULL:
+        return None
     if isinstance(value, _WRITTEN_AS_TEXT):
         return str(value)
     raise StepError(

@@ -136,12 +136,13 @@ class _Query:
         spent_s, (is_current, has_rows) = time.monotonic() - started_s, records[0][:_OWN_COLUMNS]
         if not is_current:
             raise OutdatedError
-        result = FirstRows(plan.names, [each[_OWN_COLUMNS:] for each in records if has_rows])
+        fetched = [each[_OWN_COLUMNS:] for each in records if has_rows]
+        result = FirstRows(plan.names, fetched)
         values = await read_rows(result, session.dialect, rows_max=self.limit)
         if values is None:
             return None, spent_s
         rows = TypedRows(values)
-        rows.names, rows.types = plan.names, plan.types
+        rows.names, rows.types, rows.fetched = plan.names, plan.types, fetched
         return rows, spent_s
 
 

@@ -19,6 +19,7 @@ from molecule.connectors.sql.replication.reading import select
 from molecule.connectors.support.warehouses.step import BlockingWork
 from molecule.connectors.support.warehouses.target import TableTarget
 from molecule.model.document import Batch
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import EffectKey
@@ -111,7 +112,10 @@ class _Comparison:
     def add_source(self, columns: Mapping[str, Column], count: int) -> None:
         if self._hasher is not None:
             columns = self._hasher.hash_columns(self._table.hashed, columns)
-        cells = {name: form.of_source(columns[name].values) for name, form in self._forms.items()}
+        cells = {
+            name: form.of_source(json_nulls.cells_of(columns[name]))
+            for name, form in self._forms.items()
+        }
         self._source.add(cells, count)
 
     def add_target(self, batch: Any) -> None:

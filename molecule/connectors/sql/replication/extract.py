@@ -20,8 +20,10 @@ from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.payload import encode_value
+from molecule.model.field_types import nest, not_null
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.replicated_tables import SQL_EXTRACT, TableState
 
@@ -90,9 +92,12 @@ class SqlExtract:
 
 
 def _list_changes(changes: list[Any], builder: ListBuilder) -> tuple[Any, ...]:
-    for change in changes:
-        builder.add(change, len(encode_value(change)))
-    return builder.finish(as_batches=len(changes) > _SINGLE_CHANGES_MAX)
+    as_batches = len(changes) > _SINGLE_CHANGES_MAX
+    for change in map(dict, changes):
+        nulls = nest(dict.fromkeys(change.pop("json_nulls", ()), not_null("jsonb")))
+        builder.add(change, len(encode_value(change)), {"row": nulls} if nulls else {})
+        as_batches |= bool(nulls)
+    return builder.finish(as_batches=as_batches)
 
 
 async def _load(
@@ -115,6 +120,8 @@ async def _load(
         columns = hasher.hash_columns(table.hashed, columns) if hasher else columns
         for column in () if is_full else columns.values():
             digest.update(column.json)
+            if json_nulls.may_be_in(column):
+                digest.update(encode_value(column.value_types()))
         return columns
 
     if "cursor" in order:

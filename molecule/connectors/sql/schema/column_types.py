@@ -138,7 +138,7 @@ def combine(first: Guess, second: Guess) -> Guess:
 @lru_cache(maxsize=1_024)
 def from_declared(declared: str) -> Spellings | None:
     """Return the type that holds the values of a source's type, if that is a known one."""
-    declared, parsed = declared.lower(), field_types.parse(declared)
+    declared, parsed = field_types.nullable(declared).lower(), field_types.parse(declared)
     if parsed.family.startswith("time") and (parsed.size or 0) > _SECOND_DIGITS_MAX:
         return _TEXT
     if parsed.family is field_types.Family.DECIMAL and parsed.size and "(" in declared:

@@ -48,11 +48,13 @@ def converter(column: Any, declared: str, types: TypeTable) -> Convert:
     """Return the conversion from values of the type `declared`, which raises `Unfit`."""
     convert = _for_type(column, declared, types)
     is_scalar = pa.types.is_primitive(column.type) or pa.types.is_decimal(column.type)
+    keeps_json_null = declared in field_types.NOT_NULL and "string" in str(column.type)
+    keeps_json_null &= not pa.types.is_nested(column.type)
 
     def unless_null(value: Any) -> Any:
         if is_scalar and value == "":
             raise Unfit("is an empty string (read the file with a `schema` to make it null)")
-        if value is not None:
+        if value is not None or keeps_json_null:
             return convert(value)
         if not column.nullable:
             raise Unfit("is null or missing, which is not allowed")
@@ -174,16 +176,12 @@ def _boolean(value: Any) -> bool:
     return result
 
 
-def _base64(value: Any) -> str:
-    return base64.b64encode(value).decode()
-
-
 def _text(as_json: bool, length: int | None, bytes_max: int | None, value: Any) -> str:  # noqa: FBT001
     try:
         if as_json or not isinstance(value, str | bytes):
-            text = lossless_json.dumps(value, default=_base64).decode()
+            text = lossless_json.dumps_outgoing(value).decode()
         else:
-            text = _base64(value) if isinstance(value, bytes) else str(value)
+            text = lossless_json.as_base64(value) if isinstance(value, bytes) else str(value)
         size_bytes = len(text.encode())
     except (TypeError, UnicodeEncodeError):
         raise Unfit("is not valid Unicode or JSON") from None

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses._column_types import is_list, sql_type
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
 from molecule.model.encoding.arrow_columns import ArrowColumn
 from molecule.model.encoding.columns import Column, Kind
@@ -26,8 +26,8 @@ def to_column(field: Any, array: Array) -> Column:
     if pa.types.is_nested(type_):
         return Column(_nested(array), declared=declared)
     if parse(declared).family is Family.JSON:
-        values = [one and lossless_json.loads(one) for one in array.to_pylist()]
-        return Column(values, declared=declared)
+        cells = [one and json_nulls.load_cell(one) for one in array.to_pylist()]
+        return json_nulls.column_of(cells, declared)
     if pa.types.is_integer(type_):
         bounds = pc.min_max(array).as_py().values()
         if all(abs(bound or 0) <= SAFE_INTEGER_MAX for bound in bounds):

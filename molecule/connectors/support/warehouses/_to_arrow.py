@@ -9,6 +9,7 @@ from molecule.connectors.support.warehouses import _cells
 from molecule.connectors.support.warehouses._column_types import UNIT_DIGITS, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.model import field_types
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.arrow_arrays import Array, characters, pa, pc
 from molecule.model.encoding.arrow_columns import array_of
 from molecule.model.encoding.columns import Column, Kind
@@ -51,6 +52,8 @@ def to_array(
 
 def _at_once(column: Column, field: Any, declared: str, types: TypeTable) -> Array | None:
     type_ = field.type
+    if json_nulls.may_be_in(column):
+        return None
     if column.kind is Kind.ANY:
         is_plain = set(map(type, column.values)) <= {_CLASSES.get(type_), type(None)}
         return pa.array(column.values, type_) if is_plain else None

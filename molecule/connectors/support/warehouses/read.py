@@ -13,7 +13,7 @@ from molecule.connectors.support.warehouses.target import TableTarget, match_col
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES
+from molecule.model.field_types import FieldTypes, shared_fields
 
 _IN_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
 
@@ -42,7 +42,7 @@ def _collect(
     check: Callable[[], None],
     convert: Callable[[Any], Rows],
 ) -> Reply:
-    builder, types, size_bytes = call.list_builder, NO_TYPES, 0
+    builder, types, size_bytes = call.list_builder, list[FieldTypes](), 0
     values: list[Any] = []
     for batch in batches():
         step = max(min(BATCH_ROWS, len(batch) * BATCH_BYTES // max(batch.nbytes, 1)), 1)
@@ -53,12 +53,13 @@ def _collect(
                 builder.add_columns(rows.fields(), len(rows), rows.size_bytes)
                 continue
             values += rows.values()
-            types, size_bytes = rows.types, size_bytes + rows.size_bytes
+            types += rows.row_types()
+            size_bytes += rows.size_bytes
             if size_bytes > _IN_MEMORY_BYTES_MAX:
                 message = "the rows exceed 64 MiB; let them replace the document, or read fewer"
                 raise refused(message, "too_large", ErrorClass.LIMIT)
     if builder is None:
-        return Reply(tuple(values), f"{len(values)} rows", types=types)
+        return Reply(tuple(values), f"{len(values)} rows", types=shared_fields(types, values))
     return Reply(builder.finish(), f"{builder.count} rows")
 
 

@@ -46,7 +46,7 @@ class Batcher:
             if is_full and (batch := self._cut((lsn, event, row))):
                 yield batch
             self._pending.append(document)
-            self._types.append(types)
+            self._types.append(event_types.settle_nulls(document, types))
             self._bytes += size
             self._partial_changes += 1
 

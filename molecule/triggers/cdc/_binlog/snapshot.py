@@ -10,6 +10,7 @@ import aiomysql
 
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.mysql.values import is_printed_rounded
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.payload import encode_value
 from molecule.triggers.cdc import event_types
 from molecule.triggers.cdc._binlog import catalog
@@ -64,7 +65,8 @@ async def read_chunk(
         cursor = await session.driver.cursor(aiomysql.SSCursor)
         await cursor.execute(statement)
         while (planned or size < BATCH_BYTES) and (cells := await cursor.fetchone()):
-            row = dict(zip(columns, map(to_document_value, cells[len(key) :]), strict=True))
+            kept = (json_nulls.converted(cell, to_document_value) for cell in cells[len(key) :])
+            row = dict(zip(columns, kept, strict=True))
             documents.append(document("snapshot", str(table), key, row))
             size, last_key = size + len(encode_value(row)), planned or list(cells[: len(key)])
         await cursor.close()
@@ -77,7 +79,9 @@ async def read_chunk(
         (name, event_types.mysql_type(declared)) for name, (declared, _) in columns.items()
     )
     plan = replace(position, planned_key=last_key)
-    return Batch(documents, plan, after, [types] * len(documents))
+    return Batch(
+        documents, plan, after, [event_types.settle_nulls(one, types) for one in documents]
+    )
 
 
 def leave_table(position: BinlogPosition) -> BinlogPosition:

@@ -18,7 +18,7 @@ from pymysqlreplication import json_binary
 from pymysqlreplication.constants import FIELD_TYPE
 from pymysqlreplication.util import bytes as library
 
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls, lossless_json
 from molecule.model.encoding.exact_number import shortest_single
 from molecule.triggers.cdc._binlog import charsets, events
 from molecule.triggers.cdc._binlog.events import Column
@@ -66,7 +66,9 @@ def prepare(
         FIELD_TYPE.TIMESTAMP2: partial(_timestamp, digits),
         FIELD_TYPE.TIME2: partial(_time, digits),
         FIELD_TYPE.GEOMETRY: _unchanged,
-        FIELD_TYPE.JSON: lambda value, _: _decoded(value),
+        FIELD_TYPE.JSON: lambda value, _: (
+            json_nulls.JSON_NULL if value is None else _decoded(value)
+        ),
     }
     return _unchanged if storage.type in _INTEGERS else conversions.get(storage.type)
 

@@ -155,7 +155,7 @@ def test_parquet_blocks_have_the_values_of_rows_and_the_declared_types(tmp_path,
 
     actual, (block,) = outcome(spooling, path.read_bytes(), "parquet")
     assert repr(actual) == repr(outcome(read, path.read_bytes(), "parquet")[0])
-    assert len(block) == 2_000
+    assert len(block) == 3_000
     assert [column.declared for column in block.columns.values()] == [
         "BIGINT", "VARCHAR", "DECIMAL(9,2)", "DATE", "BIGINT[]", "DOUBLE", "VARCHAR",
         "timestamp(9)",

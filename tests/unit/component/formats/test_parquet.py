@@ -13,7 +13,7 @@ import pytest
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.parquet_database import ParquetDatabase
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
+from molecule.component.formats.records import ReadOptions, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -97,13 +97,9 @@ def test_values_of_other_programs_arrive_whole() -> None:
     ]  # fmt: skip
 
 
-def test_a_cell_that_no_document_can_hold_spoils_its_row_alone() -> None:
-    records = read_records(of_query("SELECT unnest([1, 'inf'::DOUBLE, 3]) AS x"))
-    assert [type(one) for one in records] == [Record, BadRecord, Record]
-    assert (records[1].place, records[1].reason) == (
-        "2",
-        "column x contains inf, which a document cannot represent",
-    )
+def test_a_float_that_is_not_finite_is_read_as_in_a_database_query() -> None:
+    records = read_records(of_query("SELECT unnest([1, '-inf'::DOUBLE, 'nan'::DOUBLE]) AS x"))
+    assert [one.value["x"] for one in records] == [1, "-Infinity", "NaN"]
     (long,) = read_records(of_query("SELECT repeat('x', 101) AS x"), record_bytes_max=100)
     assert long.reason == "the row is longer than the limit of 100 characters"
 

@@ -46,7 +46,7 @@ def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
     columns = {}
     for each, cells in zip(layout, table.columns, strict=True):
         column = columns[each.name] = _column(contiguous(cells), each.type_name)
-        column.declared = each.declared
+        column.declared = column.declared or each.declared
     return columns, len(table)
 
 

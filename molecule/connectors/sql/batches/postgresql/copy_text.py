@@ -16,7 +16,7 @@ from typing import Any, Final
 from molecule.connectors.sql.batches.result_sink import Page
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.postgresql.results import document_value
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.exact_number import shortest_single
 
@@ -48,7 +48,7 @@ def to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
     columns = {}
     for index, each in enumerate(layout):
         column = columns[each.name] = CONVERTERS[each.type_name](cells[index :: len(layout)])
-        column.declared = each.declared
+        column.declared = column.declared or each.declared
     return columns, len(cells) // len(layout)
 
 
@@ -120,8 +120,9 @@ def _single(text: str) -> Any:
     return to_document_value(shortest_single(_SINGLE.unpack(_SINGLE.pack(float(text)))[0]))
 
 
-def _json(text: str) -> Any:
-    return document_value(lossless_json.loads(text))
+def _json(declared: str, cells: list[bytes]) -> Column:
+    parsed = _each(json_nulls.load_cell, cells).values
+    return json_nulls.column_of(parsed, declared, list(map(document_value, parsed)))
 
 
 CONVERTERS: Final[Mapping[str, Callable[[list[bytes]], Column]]] = {
@@ -141,7 +142,7 @@ CONVERTERS: Final[Mapping[str, Callable[[list[bytes]], Column]]] = {
     "timestamptz": partial(_timestamps, "+00:00"),
     "float4": partial(_each, _single),
     "float8": partial(_each, lambda text: to_document_value(float(text))),
-    "json": partial(_each, _json),
-    "jsonb": partial(_each, _json),
+    "json": partial(_json, "json"),
+    "jsonb": partial(_json, "jsonb"),
 }
 """The converter for each type. A `timestamptz` must be selected `AT TIME ZONE 'UTC'`."""

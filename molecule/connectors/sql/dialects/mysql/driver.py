@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.exact_number import shortest_single
 
 _VECTOR: Final = 242
@@ -120,6 +120,6 @@ def _decoders() -> dict[int, Any]:
         FIELD_TYPE.TIMESTAMP: decode_timestamp,
         FIELD_TYPE.TIME: str,
         FIELD_TYPE.BIT: int.from_bytes,
-        FIELD_TYPE.JSON: lossless_json.loads,
+        FIELD_TYPE.JSON: json_nulls.load_cell,
         _VECTOR: lambda data: [shortest_single(each) for (each,) in struct.iter_unpack("<f", data)],
     }

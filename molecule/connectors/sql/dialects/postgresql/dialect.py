@@ -30,7 +30,7 @@ from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import Destination
 
@@ -120,7 +120,7 @@ class Postgresql(ServerDialect):
 
         engine = self._create_pool(
             self._url("postgresql+asyncpg"),
-            json_deserializer=lossless_json.loads,
+            json_deserializer=json_nulls.load_cell,
             connect_args=self._connect_options(),
         )
         event.listen(engine.sync_engine, "do_connect", self._connect)

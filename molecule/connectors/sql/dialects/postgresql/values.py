@@ -12,7 +12,7 @@ from molecule.connectors.sql.dialects.value_conversion import (
     to_decimal,
     to_integer,
 )
-from molecule.connectors.sql.encoded_bytes import restore_bytes
+from molecule.connectors.sql.encoded_bytes import JsonString, restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import ExactNumber
@@ -33,6 +33,9 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
         return None
     if type_.is_json:
         return json_text(name, value)
+    if type_.name == "bytea" and isinstance(value, JsonString):
+        fix = "if it is base64, read it with a schema that declares it `binary`"
+        raise data_error(f"{name}: a JSON string is not binary data; {fix}", field=name)
     if type_.name in ("bytea", "char"):
         value = restore_bytes(value)
     match value:

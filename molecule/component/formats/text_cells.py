@@ -1,0 +1,47 @@
+"""Give a text form to the values that a format without binary or nested cells cannot hold."""
+
+from dataclasses import replace
+from typing import Any
+
+from molecule.component.sql_columns import json_text
+from molecule.model.encoding.columns import Column, Kind
+from molecule.model.encoding.lossless_json import as_base64
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import Family, parse, unnest
+
+
+def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:
+    """Return rows with base64 for bytes and, if `is_flat`, JSON text for JSON and array fields.
+
+    Other objects and lists stay, so that the writer reports a mapping that forgot to flatten them.
+    """
+
+    def cell(value: Any, declared: str) -> Any:
+        if not is_flat or not isinstance(value, dict | list):
+            return _without_bytes(value)
+        is_json = declared.endswith("[]") or parse(declared).family is Family.JSON
+        return json_text(value) if is_json else value
+
+    def column(given: Column) -> Column:
+        if given.kind is not Kind.ANY or {dict, list, bytes}.isdisjoint(map(type, given.values)):
+            return given
+        types = given.value_types()
+        return Column.of_typed(list(map(cell, given.values, types)), types)
+
+    def row(value: Any, declared: str) -> Any:
+        if not isinstance(value, dict):
+            return value
+        return {name: cell(one, unnest(declared).get(name, "")) for name, one in value.items()}
+
+    if rows.whole is None:
+        return rows.with_columns({name: column(one) for name, one in rows.fields().items()})
+    types = rows.whole.value_types()
+    return replace(rows, whole=Column.of_typed(list(map(row, rows.whole.values, types)), types))
+
+
+def _without_bytes(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _without_bytes(item) for name, item in value.items()}
+    if isinstance(value, list):
+        return list(map(_without_bytes, value))
+    return as_base64(value) if isinstance(value, bytes) else value
