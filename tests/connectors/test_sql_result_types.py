@@ -1,6 +1,8 @@
 """Every way to read a table reports the types of its columns."""
 
+import pyarrow as pa
 import pytest
+from pyarrow import parquet
 
 from molecule.model.field_types import Family, parse
 from molecule.model.settings.limits import Limits
@@ -85,3 +87,20 @@ async def test_a_json_string_that_looks_like_json_stays_a_string(
     outcome = await Load(steps, {"db": ("sql", target.settings)}, {}, limits=limits).outcome()
     copied = await target.run("SELECT facts::text FROM copied ORDER BY id")
     assert [text for (text,) in copied] == stored, outcome.error
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+async def test_json_scalars_stay_json_in_every_database(target, tmp_path, batch_rows):
+    stored = ['"12"', '"x"', "true", "12", "null", None]
+    table = pa.table({"id": range(len(stored)), "facts": pa.array(stored, pa.json_())})
+    parquet.write_table(table, tmp_path / "t")
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id int, facts json)")
+    steps = """steps:
+      - {id: read, type: file.read, connection: files, path: t, format: parquet}
+      - {id: write, type: sql.insert, connection: db, table: t}
+    """
+    connections = {"db": ("sql", target.settings), "files": ("file", f"{{root: {tmp_path}}}")}
+    outcome = await Load(steps, connections, limits=Limits(batch_rows=batch_rows)).outcome()
+    copied = await target.run("SELECT facts FROM t ORDER BY id")
+    assert [text and str(text) for (text,) in copied] == stored, outcome.error

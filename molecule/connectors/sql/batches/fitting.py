@@ -10,16 +10,16 @@ from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.base import ColumnType
+from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
 from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.expression.expression import data_error
-from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import NOT_NULL, FieldTypes
+from molecule.model.field_types import NOT_NULL, Family, FieldTypes, parse
 from molecule.model.runtime.failure_causes import FailureCause
 
 
@@ -65,8 +65,8 @@ class TableWrite:
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value, limit = row[source], self._limit(name)
-            if value is None and types.get(source) in NOT_NULL and self._holds_json(name):
-                value = "null"
+            if source in types and self._holds_json(name):
+                value = _copied_json(name, value, types[source])
             if limit is not None and (error := limit.error(name, value)):
                 raise error
             if name in self.json_columns:
@@ -130,19 +130,15 @@ class TableWrite:
 
     def _marked(self, name: str, column: Column) -> Column:
         marked = marked_column(column)
-        if not (json_nulls.may_be_in(column) and self._holds_json(name)):
+        if not (column.has_types and self._holds_json(name)):
             return marked
-        pairs = zip(json_nulls.cells_of(column), marked.values, strict=True)
-        return Column(["null" if cell is json_nulls.JSON_NULL else one for cell, one in pairs])
+        return Column(list(map(partial(_copied_json, name), marked.values, column.value_types())))
 
     def _holds_json(self, name: str) -> bool:
-        """Return whether a column stores JSON text. MariaDB's JSON is an alias of LONGTEXT."""
         type_ = self.writer.columns[name]
-        return (
-            type_.lower().startswith(("json", "longtext"))
-            if isinstance(type_, str)
-            else type_.is_json
-        )
+        if isinstance(type_, str):
+            return type_.lower().startswith(("json", MARIADB_JSON))
+        return bool(type_.is_json)
 
     def resolve(self, fields: Collection[str]) -> dict[str, str]:
         """Return the columns of a row's fields. A row without any fails instead of vanishing."""
@@ -167,3 +163,11 @@ class TableWrite:
 
 def _as_json(name: str, value: Any) -> str | None:
     return None if value is None else json_text(name, value)
+
+
+def _copied_json(name: str, value: Any, declared: str) -> Any:
+    """Return a scalar of a JSON field as JSON text, which no dialect takes for an SQL value."""
+    if value is None:
+        return "null" if declared in NOT_NULL else None
+    is_ambiguous = isinstance(value, str | bool) and parse(declared).family is Family.JSON
+    return json_text(name, value) if is_ambiguous else value

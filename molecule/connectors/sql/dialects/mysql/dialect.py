@@ -25,7 +25,7 @@ from molecule.connectors.sql.dialects.base import (
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql import routines, statements
 from molecule.connectors.sql.dialects.mysql.driver import connect
-from molecule.connectors.sql.dialects.mysql.values import column_value, to_utc
+from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON, column_value, to_utc
 from molecule.connectors.sql.dialects.server import ServerDialect
 from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.dialects.value_conversion import statement_values
@@ -196,7 +196,7 @@ class Mysql(ServerDialect):
         while True:
             try:
                 rows = await connection.exec_driver_sql(
-                    f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}"
+                    f"SHOW FULL COLUMNS FROM {_quoted(*split_table_name(table))}"
                 )
                 break
             except exc.DBAPIError as failure:
@@ -205,7 +205,7 @@ class Mysql(ServerDialect):
                 if mysql_errors.error_number(failure) != mysql_errors.BEING_DEFINED:
                     raise
             await asyncio.sleep(_DEFINITION_POLL_S)  # The call's timeout ends the wait.
-        return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
+        return {str(row["Field"]): _declared(connection, row) for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Take a named lock for the row, which need not exist. See `_release_locks`."""
@@ -310,6 +310,12 @@ async def _insert_and_select(
 
 def _quoted(schema: str | None, table: str) -> str:
     return f"`{table}`" if schema is None else f"`{schema}`.`{table}`"
+
+
+def _declared(connection: "AsyncConnection", column: Mapping[Any, Any]) -> str:
+    declared = str(column["Type"]).lower()
+    is_json = f"{declared} collate {column['Collation']}" == MARIADB_JSON
+    return MARIADB_JSON if is_json and _is_mariadb(connection) else declared
 
 
 def _is_mariadb(connection: "AsyncConnection") -> bool:

@@ -14,6 +14,8 @@ from molecule.connectors.sql.dialects.value_conversion import json_text, modifie
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
 
+MARIADB_JSON: Final = "longtext collate utf8mb4_bin"
+"""The type of which MariaDB's JSON is an alias."""
 _INTEGER_TYPES: Final = frozenset(
     {"tinyint", "smallint", "mediumint", "int", "bigint", "year", "bit"}
 )
