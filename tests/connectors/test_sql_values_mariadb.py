@@ -120,6 +120,11 @@ async def test_a_float_keeps_all_its_digits(client, run, statement, expected):
     assert await query(client, "SELECT 0.123456789e0 AS v") == [{"v": 0.123456789}]
 
 
+async def test_a_function_returns_all_digits_of_a_float(client, run):
+    await run("CREATE FUNCTION price() RETURNS float DETERMINISTIC RETURN 12345.67")
+    assert list(await step(client, "call", {}, routine="price")) == [{"price": 12345.67}]
+
+
 async def test_numbers_stay_exact(client, run):
     await run("CREATE TABLE t (v decimal(40,9), facts json)")
     await step(client, "insert", {"v": ExactNumber(LONG), "facts": [2**64 - 1]}, table="t")

@@ -4,11 +4,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
-from molecule.connectors.sql.dialects.mysql.values import column_value
+from molecule.connectors.sql.dialects.mysql.values import column_value, is_printed_rounded
 from molecule.connectors.sql.dialects.routine_results import RoutineResults, all_result_sets
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.exact_number import shortest_single
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
@@ -16,7 +18,7 @@ if TYPE_CHECKING:
 
 _ROUTINE: Final = """
     SELECT r.routine_type AS kind, p.parameter_name AS name, p.parameter_mode AS mode,
-        p.dtd_identifier AS declared
+        p.dtd_identifier AS declared, r.dtd_identifier AS returned
     FROM information_schema.routines r
     LEFT JOIN information_schema.parameters p
         ON p.specific_schema = r.routine_schema AND p.specific_name = r.specific_name
@@ -49,6 +51,10 @@ async def call(
     quoted_name = ".".join(f"`{part}`" for part in routine.split("."))
     if catalog_rows[0]["kind"] == "FUNCTION":
         placeholders = ", ".join(f":{each}" for each in arguments)
+        if is_printed_rounded(str(catalog_rows[0]["returned"]).lower()):
+            query = f"SELECT {quoted_name}({placeholders}) * 1e0"
+            wide = (await connection.execute(text(query), arguments)).scalar()
+            return RoutineResults([FirstRows([name], [(wide and shortest_single(wide),)])])
         query = f"SELECT {quoted_name}({placeholders}) AS `{name}`"
         return RoutineResults.of(await connection.execute(text(query), arguments))
     out_names = [str(row["name"]) for row in parameters if row["mode"] != "IN"]
