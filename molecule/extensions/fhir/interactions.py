@@ -99,6 +99,7 @@ def http_request(
         try:
             content = to_json(resource)
         except TypeError as error:
-            raise data_error(f"the resource cannot be written as JSON: {error}") from None
+            fix = "; a `map` step converts bytes to base64" if "bytes" in str(error) else ""
+            raise data_error(f"the resource cannot be written as JSON: {error}{fix}") from None
     body = {"method": method, "path": path, "headers": all_headers, "content": content}
     return Request(f"{method} {path.partition('?')[0] or '/'}", body | {"redirects": False})

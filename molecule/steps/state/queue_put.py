@@ -8,6 +8,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.lossless_json import as_base64
 from molecule.model.naming import queue_names
 from molecule.model.type_inheritance import inherited_types
 from molecule.steps.state.table_put import canonical_json
@@ -77,6 +78,8 @@ class QueuePut:
         names = context.names
         queue = self._queue.text(document, names)
         value = self._value.value(document, names) if self._value else document.value
+        if type(value) is dict and bytes in map(type, value.values()):  # They keep a binary type.
+            value = {at: as_base64(one) if type(one) is bytes else one for at, one in value.items()}
         return Request(
             f"put into {queue}",
             {

@@ -181,4 +181,5 @@ def canonical_json(value: object, field: str) -> str:
     try:
         return lossless_json.canonical_json(value)
     except orjson.JSONEncodeError as error:
-        raise data_error(f"{field}: cannot be stored as JSON: {error}", field=field) from None
+        fix = "; a `map` step converts bytes to base64" if "bytes" in str(error) else ""
+        raise data_error(f"{field}: cannot be stored as JSON: {error}{fix}", field=field) from None
