@@ -9,12 +9,13 @@ count, a literal that loses digits) is rejected at compile time.
 
 import difflib
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Final
 
 import orjson
 
-from molecule.expression import precision_checks, tokenizer
+from molecule.expression import numeric_order, precision_checks, tokenizer
 from molecule.expression.backend import Compiler, ExpressionError, Program
 from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
 from molecule.expression.custom_function import Function, describe_arity
@@ -103,11 +104,15 @@ class Engine:
         self.called.update(used)
         linked = _link(self.compiler, source, used) if used or forward else plain
         self.read.update(linked.names)
-        if not precision_checks.may_lose_digits(source_tokens) and not any(
+        is_checked = precision_checks.may_lose_digits(source_tokens) or any(
             self._inspect(function).may_lose_digits for function in used.values()
-        ):
-            return linked
-        return _PrecisionCheckedProgram(linked, self.compiler, used)
+        )
+        program = _PrecisionCheckedProgram(linked, self.compiler, used) if is_checked else linked
+        written = (source, *(function.source for function in used.values() if function.file))
+        if not any(map(numeric_order.ORDERS.search, written)):
+            return program
+        twin = partial(_link_ordering, self.compiler, source, used, is_checked=is_checked)
+        return numeric_order.OrderingProgram(program, twin)
 
     def _is_free(self, name: str) -> bool:
         """Return True if the name is neither reserved nor that of a custom function."""
@@ -209,6 +214,20 @@ def _standard_functions_used(source_tokens: Iterable[tokenizer.Token]) -> Iterab
     return [name for name in names if name in ARGUMENTS_MAX]
 
 
+def _link_ordering(
+    compiler: Compiler, source: str, used: Mapping[str, Function], *, is_checked: bool
+) -> Program:
+    """Compile the twin of `source` that orders large numbers by their value."""
+    used = {
+        one.name: replace(one, source=numeric_order.rewritten(one.source)) if one.file else one
+        for one in (*numeric_order.FUNCTIONS, *used.values())
+    }
+    linked = _link(compiler, numeric_order.rewritten(source), used, numeric_order.PRELUDE)
+    if not is_checked:
+        return linked
+    return _PrecisionCheckedProgram(linked, compiler, used, numeric_order.PRELUDE)
+
+
 def _link(
     compiler: Compiler, source: str, used: Mapping[str, Function], prelude: str = ""
 ) -> "_LinkedProgram":
@@ -290,14 +309,16 @@ class _PrecisionCheckedProgram:
     It checks both the strings that `$number` parses and the result.
     """
 
-    def __init__(self, plain: Program, compiler: Compiler, used: Mapping[str, Function]) -> None:
+    def __init__(
+        self, plain: Program, compiler: Compiler, used: Mapping[str, Function], prelude: str = ""
+    ) -> None:
         self.source, self.names = plain.source, plain.names
         self.fields = plain.fields
         self._plain = plain
         self._exact: Program | None = None
         if any("$number" in text for text in (plain.source, *_sources(used))):
             self._exact = _link(
-                compiler, plain.source, used, precision_checks.CHECKED_NUMBER_PRELUDE
+                compiler, plain.source, used, prelude + precision_checks.CHECKED_NUMBER_PRELUDE
             )
             self.fields = _merge_fields(plain.fields, self._exact.fields)
             if precision_checks.has_long_number(plain.source):

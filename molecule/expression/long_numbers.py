@@ -1,6 +1,6 @@
 """Carry numbers that a float cannot hold through an engine that has only floats.
 
-The engine sees a number beyond 2^53 as the string of its digits. Comparison, concatenation and the
+The engine sees a number beyond 2^53 as the string of its digits. Equality, concatenation and the
 decimal functions are then exact, and float arithmetic fails instead of rounding. The engine sees a
 smaller number with too many digits as a neighbouring float that no other value has. In the result,
 both become the original number again.
@@ -37,7 +37,7 @@ class _StandIns:
 
     def __init__(self, *, has_integers: bool) -> None:
         self._has_integers = has_integers
-        self.as_markers = False
+        self.as_markers = self.has_ordered = False
         self._large: dict[str, int] = {}
         """The index of each number beyond 2^53 in `_large_numbers`, by its digits."""
         self._large_numbers: list[int | ExactNumber] = []
@@ -49,6 +49,14 @@ class _StandIns:
     @property
     def first_large(self) -> int | ExactNumber | None:
         return self._large_numbers[0] if self._large_numbers else None
+
+    def large_number(self, value: Any) -> Decimal | None:
+        if self.as_markers and type(value) is float:
+            value = _MARKER.sub(self._digits_of_marker, repr(value))
+        if type(value) is not str or value not in self._large:
+            return None
+        self.has_ordered = True
+        return Decimal(value)
 
     def substitute(self, value: Any) -> Any:
         """Return a copy of `value` in which each long number is replaced by its stand-in."""
@@ -165,6 +173,23 @@ def evaluate(run: Run, inputs: Any, *, has_integers: bool = False) -> Any:
         raise
     finally:
         _CURRENT.reset(token)
+
+
+def is_active() -> bool:
+    """Return whether `evaluate` is running."""
+    return _CURRENT.get() is not None
+
+
+def has_ordered() -> bool:
+    """Return whether `large_number` has found a number in this evaluation."""
+    stand_ins = _CURRENT.get()
+    return stand_ins is not None and stand_ins.has_ordered
+
+
+def large_number(value: Any) -> Decimal | None:
+    """Return the number beyond 2^53 that a value of the engine stands for, if any."""
+    stand_ins = _CURRENT.get()
+    return None if stand_ins is None else stand_ins.large_number(value)
 
 
 def has_long_fraction(value: Any) -> bool:

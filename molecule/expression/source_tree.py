@@ -67,9 +67,24 @@ def parse(source: str) -> Term:
     return tree
 
 
+def orderings(source: str) -> list[tuple[int, Token | None, int]]:
+    """Return the start, operator and end of each `<`, `<=`, `>` or `>=`, and of each sort key.
+
+    Inner ones come first. The result is empty where `parse` gives an opaque term.
+    """
+    try:
+        parser = _Parser(syntax.operator_tokens(source))
+        parser.expression(0)
+        parser.expect(_END.text)
+    except Unsupported:
+        return []
+    return [(start, operator, end or len(source)) for start, operator, end in parser.orderings]
+
+
 class _Parser:
     def __init__(self, tokens: list[Token]) -> None:
         self._rest, self._depth = [_END], 0
+        self.orderings: list[tuple[int, Token | None, int]] = []
         for token in reversed(tokens):
             if token.text in (".", "*") and self._rest[-1].text == token.text:
                 self._rest[-1] = Token("mark", token.text * 2, token.position)
@@ -82,7 +97,10 @@ class _Parser:
         left = self._operand(self._take())
         while _PRECEDENCE.get(self._rest[-1].text, 0) > precedence:
             self._descend()
-            left = self._operation(self._take().text, left)
+            operator = self._take()
+            left = self._operation(operator.text, left)
+            if operator.text in ("<", "<=", ">", ">="):
+                self.orderings.append((left.position, operator, self._rest[-1].position))
         self._depth = outer
         return left
 
@@ -164,6 +182,8 @@ class _Parser:
             for prefix in prefixes:
                 self._accept(prefix)
             terms.append(self.expression(0))
+            if prefixes:
+                self.orderings.append((terms[-1].position, None, self._rest[-1].position))
             if not any(map(self._accept, separators)):
                 self.expect(closing)
                 break

@@ -104,7 +104,63 @@ def test_a_template_writes_every_digit(engine):
     assert template.text(DOCUMENT, Names()) == f"{ID}/{AMOUNT}/{WEI}"
 
 
-@pytest.mark.parametrize("source", ["id + 1", "id % 2", "amount * 2", "$sum(items.id)", "id > 0"])
+@pytest.mark.parametrize("source", ["id + 1", "id % 2", "amount * 2", "$sum(items.id)"])
 def test_float_arithmetic_fails_and_names_the_exact_functions(engine, source):
     with pytest.raises(StepError, match=r"beyond 2\^53.*\$add"):
         result_json(engine, source)
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ("id > amount", "true"),
+        ("[id>0, huge<-1, 0>=id, id<=id, id<items[0].id]", "[true,true,false,true,true]"),
+        ('id > "999999999999999999"', "true"),
+        ('huge < "-9999999999999999999" /* a comment */', "true"),
+        ("id > 0 ? id : id_str", ID),
+        ("items[id > $$.id and n * 2 > 0].n", "1"),
+        ('["10" < "9", name > "a", qty < 4, $exists(absent > 1)]', "[true,true,true,false]"),
+        ("$sort([id, 999999999999999999, 5])", f"[5,999999999999999999,{ID}]"),
+        ('[$sort(["9", "10"]), $sort(qty), $sort(absent)]', '["10","9",3]'),
+        (
+            "[id, -99999999999999999, huge, 999999999999999999]^(>$)",
+            f"[{ID},999999999999999999,-99999999999999999,{HUGE}]",
+        ),
+        ("items^(n > 1 ? 0 : 1, id).n", "[2,1]"),
+    ],
+)
+def test_large_numbers_are_ordered_by_value(engine, source, expected):
+    assert result_json(engine, source) == expected
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "items[n < %.qty].n",
+        "items.(n >= %.qty)",
+        "items#$i[$i > 0].n",
+        "(absent ?? 4) > 3 = true",
+        "absent ?? 0 > 5",
+        "-qty < 0 ? 'a<b' : 'c'",
+        "$sort(items, function($l, $r) { $l.n < $r.n }).n",
+        "items.n ~> $sort()",
+        "$map([[2, 1]], $sort)",
+        "[$sort([]), $sort([1])]",
+        "items^(>n)[0].n",
+        "items{$string(n > 1): n}",
+        "$number('7') > qty",
+        "($f := function($n) { $n <= 1 ? 1 : $n * $f($n - 1) }; $f(5))",
+        "items.n > 1",
+        "null > 1",
+        "$count([1..90000][$ > 5])",
+    ],
+)
+def test_a_large_number_elsewhere_does_not_change_an_ordering(engine, source):
+    def outcome(value):
+        try:
+            return compile_one(source, engine).value(Document(DocumentId("0"), value), Names())
+        except StepError:
+            return StepError
+
+    plain = {"qty": 2, "items": [{"n": 2}, {"n": 1}]}
+    assert outcome(plain | {"id": int(ID)}) == outcome(plain)
