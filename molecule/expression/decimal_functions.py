@@ -10,8 +10,9 @@ import re
 from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import Any, Final
 
-from molecule.expression import long_numbers, number_pictures
+from molecule.expression import number_pictures
 from molecule.expression.custom_function import Function, function_error, reject_argument
+from molecule.expression.precision import long_numbers
 
 PLAIN_DECIMAL: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?")
 """Matches a decimal string without an exponent, which has no more digits than characters."""

@@ -15,12 +15,13 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.expression import numeric_order, precision_checks, tokenizer
+from molecule.expression import tokenizer
 from molecule.expression.backend import Compiler, ExpressionError, Program
 from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
 from molecule.expression.custom_function import Function, describe_arity
 from molecule.expression.decimal_functions import NEWER_FUNCTIONS
 from molecule.expression.names import BOUND
+from molecule.expression.precision import numeric_order, precision_checks
 from molecule.expression.script_function import ScriptCall, ScriptedProgram
 from molecule.expression.state.cache_function import CACHED, CACHES
 

@@ -12,7 +12,6 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
-from molecule.expression import long_numbers
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
@@ -22,6 +21,7 @@ from molecule.expression.field_usage import field_usage
 from molecule.expression.json_text import to_text
 from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
+from molecule.expression.precision import long_numbers
 from molecule.expression.state import cache_function, shared_state
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass

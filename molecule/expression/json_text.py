@@ -9,8 +9,8 @@ from typing import Any
 
 import orjson
 
-from molecule.expression import long_numbers
 from molecule.expression.backend import ExpressionError
+from molecule.expression.precision import long_numbers
 from molecule.model import error_text
 from molecule.model.document import Stored
 from molecule.model.encoding import lossless_json

@@ -8,9 +8,9 @@ from typing import Any, Final, Protocol
 
 import orjson
 
-from molecule.expression import long_numbers
 from molecule.expression.backend import Program
 from molecule.expression.custom_function import function_error
+from molecule.expression.precision import long_numbers
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError

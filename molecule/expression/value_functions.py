@@ -8,8 +8,8 @@ import hashlib
 from functools import partial
 from typing import Any, Final, NoReturn
 
-from molecule.expression import long_numbers
 from molecule.expression.custom_function import Function, function_error, string_argument, too_large
+from molecule.expression.precision import long_numbers
 from molecule.model.encoding import lossless_json
 
 _LIST: Final = """

@@ -6,13 +6,13 @@ from typing import Any, Final
 
 from molecule.component.json_schema import Schema
 from molecule.config import Limits
-from molecule.expression import long_numbers
 from molecule.expression.custom_function import (
     Function,
     function_error,
     reject_argument,
     string_argument,
 )
+from molecule.expression.precision import long_numbers
 from molecule.model.errors import InvalidConfig
 
 RECORDS_FUNCTION: Final = "$records"

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.expression import long_numbers
 from molecule.expression.custom_function import Function, function_error, reject_argument
 from molecule.expression.json_text import to_text
+from molecule.expression.precision import long_numbers
 from molecule.expression.state.indexed_cache import to_key
 from molecule.expression.state.shared_state import SharedState
 

@@ -11,10 +11,10 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
-from molecule.expression import long_numbers
 from molecule.expression.backend import ExpressionError
 from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
+from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass

@@ -10,9 +10,10 @@ from decimal import Decimal
 from functools import cache
 from typing import Any, Final
 
-from molecule.expression import long_numbers, source_tree
+from molecule.expression import source_tree
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.custom_function import Function
+from molecule.expression.precision import long_numbers
 
 ORDERS: Final = re.compile(r"[<^]|(?<!~)>|\$sort\b")
 """Matches every source that may order values."""
