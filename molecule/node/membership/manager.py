@@ -238,7 +238,11 @@ class MembershipManager:
         now_s = asyncio.get_running_loop().time()
         try:
             match step := locations.next_step(state, group.configuration, leader=self._me):
-                case SetStandby() | Demote():
+                case SetStandby():
+                    await group.change(step)
+                    return True
+                case Demote() if await self._majority_has_documents(without=step.node):
+                    self._lacked.clear()  # The next check must cover the documents up to now.
                     await group.change(step)
                     return True
                 case locations.TransferLeadership() if now_s >= self._transfer_at_s:
@@ -252,9 +256,10 @@ class MembershipManager:
             _log.info("switchover_delayed", reason=error.message)
         return False
 
-    async def _majority_has_documents(self) -> bool:
-        """Return whether the voters no longer depend on the former voters for any document."""
-        voters = self._group.configuration.voter_ids
+    async def _majority_has_documents(self, without: str = "") -> bool:
+        """Return whether the voters need neither `without` nor a former voter for any document."""
+        members = sorted(self._group.configuration.voters, key=lambda voter: voter.standby)
+        voters = [member.node for member in members if member.node != without]
         complete = 0
         for voter in voters:
             with contextlib.suppress(MoleculeError):

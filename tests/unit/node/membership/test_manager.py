@@ -1,6 +1,7 @@
 """Who is let in as a learner, and when a learner becomes a voter."""
 
 import asyncio
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from unittest.mock import AsyncMock
@@ -20,10 +21,12 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import Digest, NodeId
+from molecule.node.membership import locations
 from molecule.node.membership.join_client import JoinClient
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.raft.model.configuration import Configuration, Member
+from molecule.raft.model.membership_changes import Demote
 from molecule.raft.protocol.learner_progress import LearnerProgress
 from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import peer_pb2 as p
@@ -303,3 +306,23 @@ async def test_only_those_that_may_be_members_speak_for_people(parts: Parts) -> 
     parts.group.is_leader = False
     with pytest.raises(NoLeader):
         parts.membership.check_api_sender("n2")
+
+
+async def test_a_switchover_takes_no_vote_away_while_a_document_depends_on_it(parts, monkeypatch):
+    group, manager, lacked = parts.group, parts.membership, {"a"}
+    group.configuration = Configuration((*VOTERS, Member("old", standby=True)))
+    group.change = AsyncMock()
+    parts.state.locations = replace(parts.state.locations, switchover_index=1)
+    monkeypatch.setattr(locations, "next_step", lambda *_, **__: Demote("old"))
+
+    async def missing_at(node, index):
+        digests = frozenset(lacked if node == "n2" else ())
+        return MissingDocuments(len(digests), digests, index)
+
+    manager._missing_at = missing_at
+    assert [await manager._advance_switchover() for _ in range(2)] == [False, False]
+    lacked = {"b"}  # Under load, a newer document is always on its way.
+    assert await manager._advance_switchover()
+    lacked = {"c"}  # This one may be older than the last demotion.
+    assert not await manager._advance_switchover()
+    group.change.assert_awaited_once_with(Demote("old"))
