@@ -127,6 +127,7 @@ class ContractChecker:
         commands = c.Entry.FromString(data).commands
         kinds = [command.WhichOneof("kind") for command in commands]
         self.firings.entry(is_claim="claim_leadership" in kinds)
+        self.firings.skipped_until_ms = state.generation.restored_at_ms
         given = set(self._held.items())
         for command, outcome in zip(commands, outcomes, strict=True):
             if not isinstance(outcome, Applied):

@@ -62,6 +62,8 @@ class Firings:
         self.is_on = False
         self._last_ms: int | None = None
         self.count = 0
+        self.skipped_until_ms = 0
+        """The time of the latest unprotected promotion, which skips the times before it."""
 
     def entry(self, *, is_claim: bool) -> None:
         """Record an applied entry. Call this before reporting its commands."""
@@ -81,7 +83,8 @@ class Firings:
         if due_ms > latest_ms + self._lead.most_ms:
             most = f"{self._lead.most_ms:.0f} ms early may be"
             self._missed("no time fires early", f"{key} at {latest_ms}, {most}")
-        if self._last_ms is not None and due_ms != self._last_ms + processes.TICK_MS:
+        since_ms = max(self._last_ms or 0, self.skipped_until_ms)
+        if self._last_ms is not None and not since_ms < due_ms <= since_ms + processes.TICK_MS:
             self._missed("each time of a schedule fires once", f"{key} behind {self._last_ms}")
         self._last_ms = due_ms
         self.count += 1

@@ -11,7 +11,7 @@ from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model.errors import OutcomeUnknown
+from molecule.model.errors import Conflict, OutcomeUnknown
 from molecule.node.leader import standby_barrier
 from molecule.node.leader.standby_barrier import StandbyBarrier
 from molecule.node.standby.promotion import StandbyPromoter
@@ -72,8 +72,18 @@ class Standby(RecoveryClient):
         calls.answers |= {method: partial(self._answer, method) for method in _MESSAGES}
 
     async def promote(self) -> None:
-        """Do what `molecule standby promote` does before it waits for the new leader."""
-        await self._promoter._promote(c.PromoteStandby(location=self._location))
+        """Do what `molecule standby promote` does before it waits for the new leader.
+
+        Add `--unprotected` if the refusal says so.
+        """
+        request = c.PromoteStandby(location=self._location)
+        try:
+            await self._promoter._promote(request)
+        except Conflict as refusal:
+            if "promote with --unprotected" not in refusal.message:
+                raise
+            request.unprotected = True
+            await self._promoter._promote(request)
 
     async def _call(self, node: str, address: str, call: Any) -> Any:
         methods = {method: partial(self._send, method, node) for method in _MESSAGES}
