@@ -103,6 +103,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         "failure": run.failure.to_dict() if run.failure else None,
         "ended": run.has_ended,
     }
+    if tree["resolved"] and run.facts.restored_at_ms:
+        tree["resolved_after"] = run.facts.restored_at_ms
     if run.ledger.mode:
         tree[tally.FIELD] = run.ledger.encode()
     if run.ledger.keyed:
@@ -209,9 +211,7 @@ def restore(
     run.sorted_order = reader.documents(tree.get("sorted_order", []))
     run.pinned_values = reader.documents(tree.get("environment_values", []))
     run.reported_failed = tree["told_failed"]
-    for key, entry in tree["resolved"].items():
-        intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])
-        run.open.setdefault(intent.effect_key, intent)
+    _restore_resolutions(run, tree)
     run.note_count = tree["notes"]
     run.dead_letter_count = tree["dead_letters"]
     run.scopes = tree["scopes"]
@@ -230,6 +230,15 @@ def restore(
         reader.variables.restore_current(tree["variables"])
         steps = run.variables.storage_steps or steps
     run.roots = [reader.sequence(root, steps, None) for root in tree["roots"]]
+
+
+def _restore_resolutions(run: Run, tree: Mapping[str, Any]) -> None:
+    """Restore the resolutions that no step has reached, except a `not_done` that is outdated."""
+    is_outdated = run.facts.may_have_sent_since(tree.get("resolved_after", 0))
+    for key, entry in tree["resolved"].items():
+        if not (is_outdated and entry["resolution"] == "not_done"):
+            intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])
+            run.open.setdefault(intent.effect_key, intent)
 
 
 def _delayed_requests(run: Run) -> list[DelayedRequest]:

@@ -169,8 +169,7 @@ def _next_window(run: Run, frame: Effects) -> None:
 def resume(run: Run, frame: Effects) -> None:
     """Resume a restored operation with its in-flight effect, or with the next document."""
     restored_writes.guard(run, frame)
-    if run.facts.assume and frame.known_after_restore_ms < run.facts.restored_at_ms:
-        # The lost cluster may have sent the request after this checkpoint.
+    if run.facts.may_have_sent_since(frame.known_after_restore_ms):
         frame.is_known_not_done = False
     waits.recheck_gate(frame)
     frame.started_at_ms = frame.started_at_ms or run.now_ms

@@ -115,6 +115,10 @@ class ExecutionFacts:
     keeps_journal: bool = False
     """Whether the cluster stores the record journal of a process that tracks business keys."""
 
+    def may_have_sent_since(self, restored_at_ms: int) -> bool:
+        """Return True if a later restore may have lost the record of a request that was sent."""
+        return bool(self.assume) and restored_at_ms < self.restored_at_ms
+
 
 @dataclass(frozen=True, slots=True)
 class ParentContext:

@@ -1,5 +1,7 @@
 """`once` effects that may have happened in the data-loss window of a restore."""
 
+from copy import deepcopy
+
 import pytest
 
 from molecule.engine.protocol.instructions import Instruction, PerformRequest
@@ -61,6 +63,41 @@ def test_an_answer_does_not_count_after_another_restore() -> None:
     execution.restored_at_ms += 1
     assert execution.run().state is ExecutionState.IN_DOUBT
     assert "tell" not in execution.target.step_counts()
+
+
+TELL_EACH = """
+steps:
+  - {id: each, type: foreach, at_once: 3, steps: [{id: tell, type: target.tell}]}
+  - {id: after, type: target.put}
+"""
+
+
+@pytest.mark.parametrize("is_restored", [True, False])
+def test_a_checkpointed_answer_survives_a_crash_but_not_a_restore(is_restored: bool) -> None:
+    """The documents resume one by one, so checkpoints hold the answers for the later ones."""
+    execution = Execution(a_process(TELL_EACH), documents(*({"n": n} for n in range(4))))
+    execution.assume, execution.restored_at_ms = "verify", 1
+    assert execution.run().state is ExecutionState.IN_DOUBT
+    for key in list(execution.kept.intents):
+        execution.answer(key, "not_done")
+    execution.forgets_resolved, backups = True, []
+
+    def back_up(point: str, instruction: Instruction) -> bool:
+        if not execution.kept.intents and b'"not_done"' in execution.kept.position:
+            backups.append(deepcopy(execution.kept))
+            return not is_restored and len(backups) == 1
+        return False
+
+    execution.crash = back_up
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert backups
+    for backup in list(backups) if is_restored else ():
+        execution.kept, execution.restored_at_ms, execution.is_lost = backup, 2, True
+        assert execution.run().state is ExecutionState.IN_DOUBT
+        for key in list(execution.kept.intents):
+            execution.answer(key, "done")
+        assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.target.step_counts()["each/tell"] == 4
 
 
 def test_verify_waits_for_a_request_that_the_lost_primary_may_have_sent() -> None:
