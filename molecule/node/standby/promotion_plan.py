@@ -45,13 +45,21 @@ def check(
         if theirs.is_voter(node) and not any(map(theirs.member, configuration.voter_ids)):
             return None
     _require_lost_primary(configuration, members)
+    needed = takeover.quorum(len(configuration.standby_ids))
+    # A replica that was down while it lost its vote cannot promise, so it counts as absent.
+    demoted = {
+        node: report
+        for node, report in standby.items()
+        if not _missed_demotion(node, configuration_in(report), configuration)
+    }
+    if len(demoted) >= needed:
+        standby = demoted
     _require_current_membership(configuration, standby)
     if standby and all(each.seeding for each in configuration.members if each.node in standby):
         raise Conflict(
             "the standby has never caught up with the primary, so its copy is incomplete: "
             "bring the primary back, or restore a backup"
         )
-    needed = takeover.quorum(len(configuration.standby_ids))
     if len(standby) < needed:
         absent = ", ".join(sorted(set(configuration.standby_ids) - set(standby)))
         raise Conflict(
@@ -80,6 +88,10 @@ def healthy_primary_error(leader: str) -> Conflict:
         f"the primary is healthy, and {leader} is its leader: to change the active location "
         "without losing anything, use `molecule standby switchover`"
     )
+
+
+def _missed_demotion(node: str, theirs: Configuration, current: Configuration) -> bool:
+    return theirs.is_voter(node) and theirs.index < current.index
 
 
 def _require_lost_primary(

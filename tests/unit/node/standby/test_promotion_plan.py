@@ -55,3 +55,10 @@ def test_a_standby_that_is_still_seeding_is_refused() -> None:
 
 def test_a_promotion_that_another_replica_has_written_is_not_planned_again() -> None:
     assert check(MEMBERS, reports("x") | reports("y", configuration_after(MEMBERS, "xy"))) is None
+
+
+def test_a_replica_that_missed_the_end_of_a_switchover_counts_as_absent() -> None:
+    earlier, later = (replace(MEMBERS.with_voter("z"), index=index) for index in (4, 6))
+    assert check(MEMBERS, reports("xy") | reports("z", earlier)) == check(MEMBERS, reports("xy"))
+    with pytest.raises(Conflict, match="switchover was interrupted"):
+        check(MEMBERS, reports("xy") | reports("z", later))
