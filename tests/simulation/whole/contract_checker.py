@@ -191,7 +191,7 @@ class ContractChecker:
         named = [digest for digest in state.documents if digest not in self._stored]
         self._check_replicated(named, is_new=True)
         self._entries += 1
-        if self._entries % _RECOUNT_EVERY == 0:
+        if self._entries % _RECOUNT_EVERY == 0 or "finish_switchover" in kinds:
             self.recount(state)
 
     def _is_straggler_report(self, kind: str, payload: Any) -> bool:

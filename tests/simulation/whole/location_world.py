@@ -19,7 +19,7 @@ from tests.simulation.whole.location_operator import LocationOperator
 from tests.simulation.whole.replicated import Replicated
 from tests.simulation.whole.target import Sent
 from tests.simulation.whole.worker import SimWorker
-from tests.simulation.whole.world import WholeWorld
+from tests.simulation.whole.world import FOLDER, WholeWorld
 
 
 class LocationWorld(WholeWorld):
@@ -39,6 +39,9 @@ class LocationWorld(WholeWorld):
         """The requests that were sent since the last promotion, on the promoted side."""
         self._paid: dict[tuple[str, str], str] = {}
         super().__init__(*arguments, **options)
+        if not self.whole.is_protected:
+            # Executions with one concurrency key wait for the operator's answers one by one.
+            self.draining_max_s *= 4
 
     @property
     def state(self) -> ClusterState:
@@ -101,7 +104,21 @@ class LocationWorld(WholeWorld):
         super().ended(host, reason, restart_s=restart_s)
 
     def holders(self, digest: str) -> int:
-        return len(self.hosts) if digest in self._inherited else super().holders(digest)
+        is_exempt = digest in self._inherited or self._is_still_moving(digest)
+        return len(self.hosts) if is_exempt else super().holders(digest)
+
+    def _is_still_moving(self, digest: str) -> bool:
+        """Return whether a majority of the location that a switchover is leaving has a document.
+
+        An attempt may store a document before a switchover and first refer to it in the middle.
+        """
+        locations = self.state.locations
+        copies = [
+            host.disk.is_durable(f"{FOLDER}/{digest}")
+            for name, host in self.hosts.items()
+            if self.location_of(name) == locations.standby
+        ]
+        return bool(locations.switchover_index) and 2 * sum(copies) > len(copies)
 
     def _members_changed(self) -> None:
         self.promises.recount(self.state)

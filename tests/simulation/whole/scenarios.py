@@ -81,6 +81,8 @@ AIMS: Mapping[str, Aim] = {
     "half-broken": Aim(TARGET_CUTS, REROUTED),
     # The active location is lost or switched, in addition to the other faults.
     "locations": Aim({}, {"has_standby": True}),
+    # The same without protected mode, so that every promotion puts effects in doubt.
+    "unprotected": Aim({}, {"has_standby": True, "is_protected": False}),
     # The iterations of one execution run on several nodes.
     "parts": Aim({}, {"drains": True, "clients": 4, "processes": (processes.SPREAD,)}),
 }

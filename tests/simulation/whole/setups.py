@@ -124,11 +124,9 @@ def with_standby(seed: int, options: Options, whole: WholeOptions) -> tuple[Opti
     rng = random.Random(f"whole locations {seed}")
     options = replace(options, spares=rng.choice((1, 3)), changes_every_s=0.2)
     whole = replace(whole, has_standby=True, changes=("cut", "cut", "destroy", "switchover"))
-    if rng.random() < 0.25:
-        # Without protection, the operator must stop the primary first, and schedule times are lost.
-        whole = replace(
-            whole, is_protected=False, scheduled=False, changes=("destroy", "switchover")
-        )
+    if rng.random() < 0.25 or not whole.is_protected:
+        # Without protection, the operator must stop the primary first.
+        whole = replace(whole, is_protected=False, changes=("destroy", "switchover"))
     return options, whole
 
 
