@@ -62,11 +62,13 @@ def describe(
         "parameters": [_parameter(each) for each in api.parameters],
     }
     if api.body is not None:
-        schema = components.add(api.body, "Request")
         accepted = api.body_media_types if converts else ("application/json",)
         operation["requestBody"] = {
             "required": bool(api.body.validation_errors(None)),
-            "content": {each: _media(each, schema, api.body) for each in accepted},
+            "content": {
+                each: _media(each, components.add(api.body, "Request", each), api.body)
+                for each in accepted
+            },
         }
     elif method not in ("GET", "DELETE"):
         is_raw = config.text("body") == "raw"
@@ -99,14 +101,34 @@ class _Components:
         self._process = process
         self.schemas: Json = {"Problem": _PROBLEM}
 
-    def add(self, schema: Schema, role: str) -> Json:
-        name = f"{self._process}.{schema.name or role}"
-        root = _relocated(with_patterns(schema.source), name)
+    def add(self, schema: Schema, role: str, media_type: str = "") -> Json:
+        name, source = f"{self._process}.{schema.name or role}", with_patterns(schema.source)
+        if media_type == XML and (for_xml := _without_nulls(source)) != source:
+            name, source = f"{name}._xml", for_xml
+        root = _relocated(source, name)
         if isinstance(root, dict):
             self.schemas |= {f"{name}.{key}": each for key, each in root.pop("$defs", {}).items()}
             root = {key: each for key, each in root.items() if key not in ("$id", "$schema")}
         self.schemas[name] = root
         return {"$ref": _SCHEMAS + name}
+
+
+def _without_nulls(node: Any) -> Any:
+    """Return a JSON Schema for XML, which has no null but may leave a typed element empty."""
+    if isinstance(node, list):
+        return [_without_nulls(item) for item in node]
+    if not isinstance(node, dict):
+        return node
+    copy = {key: _without_nulls(item) for key, item in node.items()}
+    match node.get("type"):
+        case [str(kind), "null"] | ["null", str(kind)]:
+            copy["type"] = kind
+            if "enum" in copy:
+                copy["enum"] = [each for each in copy["enum"] if each is not None]
+            is_temporal = str(copy.get("format")).startswith(("date", "time"))
+            if is_temporal or kind in ("integer", "number", "boolean"):
+                return {"anyOf": [copy, {"const": ""}]}
+    return copy
 
 
 def _relocated(node: Any, name: str) -> Any:

@@ -224,3 +224,17 @@ def test_the_description_has_the_real_media_types(fields, steps, accepted, sent)
     operation = json.loads(version_description._openapi(parse(text).definition))["operation"]
     assert set(operation["requestBody"]["content"]) == set(accepted)
     assert list(operation["responses"]["200"]["content"]) == sent
+
+
+def test_an_xml_request_is_described_with_empty_elements_instead_of_nulls():
+    fields = "{n: {type: [integer, 'null']}, note: {type: [string, 'null']}}"
+    trigger = f"path: /p, result: one, schema: {{type: object, properties: {fields}}}"
+    described = a_definition(trigger).trigger.component.openapi("p", "", ProcessBodies(()))
+    bodies = ({"n": 1, "note": "a"}, {"n": ""}, {"n": None}, {"note": None})
+
+    def allowed(media_type):
+        schema = described["operation"]["requestBody"]["content"][media_type]["schema"]
+        return list(filter(jsonschema_rs.validator_for(described | schema).is_valid, bodies))
+
+    assert allowed(XML) == [{"n": 1, "note": "a"}, {"n": ""}]
+    assert allowed(JSON) == [{"n": 1, "note": "a"}, {"n": None}, {"note": None}]
