@@ -6,10 +6,12 @@ may keep running, and are then judged only by what reaches the target.
 Invariant: in protected mode, no submission has a `once` effect twice, whichever side sends it.
 """
 
+from dataclasses import replace
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.effect import Effect
+from molecule.raft.protocol import takeover
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.simulation.host import Host
@@ -66,7 +68,12 @@ class LocationWorld(WholeWorld):
 
     def _fork(self, promoted: Any, index: int) -> None:
         self.note("promoted", promoted.name, index)
-        self.operator.committed = members = promoted.member.configuration
+        if promoted.member is None:  # A sole voter applies its log while it is still starting.
+            alone = takeover.configuration_after(self.operator.committed, [promoted.name])
+            members = replace(alone, index=index + 1)
+        else:
+            members = promoted.member.configuration
+        self.operator.committed = members
         abandoned = self.promises
         self._forks.append(abandoned)
         self.former = {name: abandoned for name in self.hosts if not members.member(name)}
