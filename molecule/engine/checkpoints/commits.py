@@ -6,6 +6,7 @@ Invariant: when an effect's outcome is reported to the cluster, it is in the sam
 first checkpoint that reflects it. A checkpoint also holds the request of each intent in its commit.
 """
 
+from collections.abc import Iterator
 from collections.abc import Sequence as SequenceOf
 from fractions import Fraction
 from typing import Final
@@ -18,6 +19,7 @@ from molecule.engine.flow import compensation, step_accounting, undelivered_rows
 from molecule.engine.operations import (
     child_executions,
     effects,
+    intent_groups,
     request_deadlines,
     signal_checks,
     waits,
@@ -31,7 +33,7 @@ from molecule.engine.protocol.instructions import (
     ResumePoint,
 )
 from molecule.engine.recovery import resume_points, version_checks
-from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.document_lists import DocumentList, block_of
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates
@@ -78,6 +80,7 @@ class Committer:
             number=number,
         )
         self._number = 0
+        intent_groups.on_committed(run)
         run.progress.committed = max(run.progress.committed, run.progress.checkpointed)
         run.ready.extend(run.after_commit)
         run.after_commit.clear()
@@ -96,10 +99,12 @@ class Committer:
         run.wants_commit = run.wants_commit or bool(run.waiting)
 
     def _commit(self, run: Run) -> None:
+        intent_groups.end(run)
         self._number = run.next_number()
         run.progress.checkpointed = run.progress.results
         run.wants_commit, run.progress.spent_us = False, 0
-        intents = tuple(self._intent(run, frame) for frame in run.waiting if frame.needs_intent)
+        intending = [frame for frame in run.waiting if frame.needs_intent]
+        intents = tuple(one for frame in intending for one in self._intents(run, frame))
         checkpoint = self._checkpoint(run)
         updates, run.unsent = run.unsent, UnsentUpdates()
         run.instructions.append(
@@ -118,21 +123,37 @@ class Committer:
             )
         )
 
-    def _intent(self, run: Run, frame: Effects) -> PlannedIntent:
+    def _intents(self, run: Run, frame: Effects) -> Iterator[PlannedIntent]:
+        """Yield the intent of the current request, and those of the requests in its group."""
         frame.committing = self._number
         request = frame.request
         invariant(request is not None, "an intent has no request", step=frame.node.path)
-        return PlannedIntent(
-            frame.key,
-            frame.node.path,
-            frame.sequence.documents[frame.next].id,
-            frame.node.effect,
-            request_deadlines.leaves_within_ms(run, frame),
-            request_deadlines.under_way_ms(run, frame),
-            target_of(frame.node, request),
-            effect_codec.request_block(frame).reference,
-            frame.node.verify is not None,
-        )
+        node, document = frame.node, frame.sequence.documents[frame.next].id
+        planned = [(frame.key, document, request, effect_codec.request_block(frame))]
+        # A checkpoint that does not fit in the log entry costs a second round of disk writes.
+        room_bytes = run.limits.payload_inline_bytes_max * 3 // 4
+        for key, document, later in intent_groups.start(run, frame):
+            content = effect_codec.encode_request(later)
+            room_bytes -= len(content)
+            if room_bytes < 0:
+                break
+            block = block_of(content)
+            frame.intended[key] = later, block
+            planned.append((key, document, later, block))
+        leaves_within_ms = request_deadlines.leaves_within_ms(run, frame)
+        under_way_ms = request_deadlines.under_way_ms(run, frame)
+        for key, document, request, block in planned:
+            yield PlannedIntent(
+                key,
+                node.path,
+                document,
+                node.effect,
+                leaves_within_ms,
+                under_way_ms,
+                target_of(node, request),
+                block.reference,
+                node.verify is not None,
+            )
 
     def _checkpoint(self, run: Run) -> Checkpoint:
         run.sequence += 1
@@ -155,6 +176,7 @@ class Committer:
         )
 
     def _finish(self, run: Run) -> Finish:
+        intent_groups.end(run)
         state, failure, wait_ms = attempt_outcome(run)
         first = _first_paused(run) if run.paused else None
         is_resumable = state in _RESUMABLE_STATES

@@ -1,8 +1,8 @@
 """Serialize the progress of an operation step (its frame) for a checkpoint, and restore it.
 
 Invariant: the request of an in-flight `once` effect is stored in the checkpoint, so that a repeat
-sends the same request. So is the request for the next page of a result. Other requests are computed
-again.
+sends the same request. So are the later requests of its group, and the request for the next page of
+a result. Other requests are computed again.
 """
 
 from collections.abc import Callable, Mapping
@@ -82,6 +82,11 @@ def encode(
             tree["known_after"] = frame.known_after_restore_ms
         if frame.is_known_not_done:
             tree["known"] = True
+    if frame.intended:
+        tree["intended"] = [
+            {"key": key, "request": block(encoded), "types": nest(later.types)}
+            for key, (later, encoded) in frame.intended.items()
+        ]
     return tree
 
 
@@ -125,6 +130,9 @@ def restore(
         frame.request = replace(request(tree["request"]), types=unnest(tree.get("types", "")))
         frame.is_known_not_done = tree.get("known", False)
         frame.known_after_restore_ms = tree.get("known_after", 0)
+    for one in tree.get("intended", ()):
+        later = replace(request(one["request"]), types=unnest(one["types"]))
+        frame.intended[EffectKey(one["key"])] = later, block_of(encode_request(later))
     return frame
 
 

@@ -207,11 +207,16 @@ def effect_key(
     if node.joins_rows:
         name, tail = list_keys.name(run, sequence, node, document), list_keys.redrive_suffix(run)
     if node.effect_key is None:
-        return EffectKey(f"{key_scope(run, node)}/{name}{key_suffix(run, sequence)}{tail}")
+        return EffectKey(generated_key(run, sequence, node, name) + tail)
     try:
         return EffectKey(node.effect_key.text(document, names(run, sequence, document)) + tail)
     except StepError as error:
         return failures.from_error(error).at(node.path)
+
+
+def generated_key(run: Run, sequence: Sequence, node: StepNode, name: str) -> EffectKey:
+    """Return the effect key for a document's id, in a step without an `effect_key` expression."""
+    return EffectKey(f"{key_scope(run, node)}/{name}{key_suffix(run, sequence)}")
 
 
 def key_scope(run: Run, node: StepNode) -> str:

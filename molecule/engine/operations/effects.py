@@ -5,7 +5,8 @@ When a request may be sent depends on its effect:
 * `pure`: after the results of earlier effects are committed.
 * `idempotent`: after every external result it may depend on is committed, so that a repeat sends
   the same bytes. Up to `effects_per_checkpoint_max` requests are sent between two checkpoints.
-* `once`: after its own intent is committed, together with all of the above.
+* `once`: after its own intent is committed, together with all of the above. In a long list, one
+  commit may hold several intents; see `intent_groups.py`.
 
 Invariant: a `once` request is sent again only if it is known not to have happened.
 """
@@ -32,6 +33,7 @@ from molecule.engine.operations import (
     dispatch_results,
     file_path_conflicts,
     in_doubt,
+    intent_groups,
     joint_rows,
     joint_writes,
     operation_progress,
@@ -73,7 +75,6 @@ from molecule.model.field_types import (
     NO_TYPES,
     FieldTypes,
 )
-from molecule.model.naming.ids import EffectKey
 from molecule.model.records.journal import Kind
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -143,9 +144,7 @@ def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
     if request is None:
         return False
     frame.needs, frame.request = writes.needs(run, state), request
-    scope = step_contexts.key_scope(run, frame.node)
-    suffix = step_contexts.key_suffix(run, frame.sequence)
-    frame.key = EffectKey(f"{scope}/{_current(frame).id}{suffix}")
+    frame.key = step_contexts.generated_key(run, frame.sequence, frame.node, _current(frame).id)
     send(run, frame)
     return True
 
@@ -173,6 +172,8 @@ def resume(run: Run, frame: Effects) -> None:
         frame.is_known_not_done = False
     waits.recheck_gate(frame)
     frame.started_at_ms = frame.started_at_ms or run.now_ms
+    # An attempt that was handed back has saved its last group without the intents.
+    frame.intended = {key: later for key, later in frame.intended.items() if key in run.open}
     intent = run.open.get(frame.key) if frame.key else None
     if intent is not None:
         _resolve(run, frame, intent)
@@ -204,7 +205,7 @@ def send(run: Run, frame: Effects) -> None:
         return
     frame.due_ms = 0
     is_committed = frame.needs <= run.progress.committed
-    if not frame.needs_intent and is_committed:
+    if is_committed and (not frame.needs_intent or intent_groups.take(run, frame)):
         perform(run, frame)
         return
     frame.stage = Stage.WANTS_COMMIT
@@ -459,6 +460,7 @@ def _apply_values(
 
 def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     """Handle a failed request: retry it, fail the document, or mark the effect as in doubt."""
+    intent_groups.end(run, has_failed=True)
     frame.duration_us += event.duration_us
     failure = retries.reclassify_unsent(event.failure, sent=event.sent).at(frame.node.path)
     earlier, frame.failed = frame.failed, failure
@@ -704,6 +706,8 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
     frame.request = frame.pages.next_request if frame.pages else request
     intent = run.open.get(key)
     if intent is not None:
+        if key in frame.intended:
+            frame.request = frame.intended.pop(key)[0]
         _resolve(run, frame, intent)
     else:
         send(run, frame)
@@ -711,6 +715,7 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
 
 def _fail_document(run: Run, frame: Effects, document: Document, failure: Failure) -> bool:
     """Apply `on_error` to a failed document; return False if the whole step fails."""
+    intent_groups.end(run, has_failed=True)
     frame.failed = failure.at(frame.node.path)
     node = frame.node
     if frame.joint is failure and joint_rows.fails_step(frame):

@@ -39,5 +39,4 @@ def upcoming_keys(run: Run, frame: Effects) -> tuple[EffectKey, ...]:
 
 def effect_key(run: Run, frame: Effects, item: Prepared) -> EffectKey:
     """Return the key that the document's own request would have."""
-    scope = step_contexts.key_scope(run, frame.node)
-    return EffectKey(f"{scope}/{item.document.id}{step_contexts.key_suffix(run, frame.sequence)}")
+    return step_contexts.generated_key(run, frame.sequence, frame.node, item.document.id)

@@ -141,7 +141,7 @@ class ResumePoint:
     outline: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class PlannedIntent:
     """The intent for an effect that is about to be sent.
 

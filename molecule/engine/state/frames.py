@@ -265,11 +265,24 @@ class Effects:
     """The number of last outputs that are the inputs before `next`."""
     joint: Joint | Failure | None = None
     """Set if the documents share one request; see `operations/joint_writes.py`."""
+    intended: dict[EffectKey, tuple[Request, EncodedBlock]] = field(default_factory=dict)
+    """The requests of later documents that have an intent; see `operations/intent_groups.py`."""
+    group_size: int = 1
+    """The number of intents that the next commit may hold."""
 
     @property
     def needs_intent(self) -> bool:
         """Whether the current request is a `once` effect, and not a poll for its outcome."""
         return self.node.effect is Effect.ONCE and not (self.pages and self.node.polls_outcome)
+
+
+@dataclass(slots=True, eq=False)
+class IntentGroup:
+    """The `once` requests of one operation whose intents are in the latest commit."""
+
+    frame: Effects
+    sent: int = 1
+    committed_at_ms: int = 0
 
 
 @dataclass(slots=True, eq=False)

@@ -39,6 +39,7 @@ from molecule.engine.state.frames import (
     Compensation,
     Effects,
     Foreach,
+    IntentGroup,
     Local,
     Paused,
     Scope,
@@ -191,6 +192,7 @@ class Run:
     """Whether an earlier owner may have sent requests after its last checkpoint."""
     parent_context = ParentContext()
     observer: StepObserver | None = None
+    intent_group: IntentGroup | None = None
     lists: Lists = IN_MEMORY
     """The operations on lists, which can read batches only inside `with_batches`."""
     merged_result: tuple[Document, ...] | None = None

@@ -181,6 +181,8 @@ class SecretMatcher:
         )
 
     def _redact(self, text: str, *, may_be_cut: bool = False) -> str:
+        if not self._by_prefix and self._words is None:
+            return text
         pieces: list[str] = []
         done = 0
         for start, end, marker in self._matches(text, may_be_cut=may_be_cut):

@@ -408,6 +408,10 @@ class Limits(Settings):
     """If a `once` request has not been sent this long after its intent, the intent is committed
     again before the request is sent.
     """
+    intents_per_commit_max: int = 32
+    """Consecutive `once` requests of a long list whose intents may share a commit, if the target
+    responds within a few milliseconds. A crash leaves all of them in doubt.
+    """
     effects_per_checkpoint_max: int = 500
     """Requests that a step sends between two checkpoints."""
     standby_wait_ms_max: int = 2_000

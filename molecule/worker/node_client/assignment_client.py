@@ -476,6 +476,8 @@ class AssignmentClient:
         if not planned:
             return []
         longest = self._limits.entry_bytes_max // _SHARE_OF_TARGETS // len(planned)
+        distinct = {intent.target for intent in planned}
+        targets = {target: _truncate(self.sanitize(target), longest) for target in distinct}
         intents = [
             c.Intent(
                 effect_key=intent.effect_key,
@@ -483,7 +485,7 @@ class AssignmentClient:
                 document=intent.document,
                 effect=intent.effect.value,
                 timeout_ms=intent.under_way_ms,
-                target=_truncate(self.sanitize(intent.target), longest),
+                target=targets[intent.target],
                 request=_reference(intent.request) if intent.request else None,
                 verifiable=intent.verifiable,
             )

@@ -10,15 +10,17 @@ class SentTotals:
     """The totals per destination that no command has reported yet."""
 
     def __init__(self) -> None:
-        self._entries: tuple[destination_totals.SentTo, ...] = ()
+        self._entries: list[destination_totals.Totals] = []
 
     def add(self, entries: Iterable[destination_totals.Totals]) -> None:
         """Add requests to the totals."""
-        self._entries = destination_totals.merge(self._entries, entries)
+        self._entries += entries
+        if len(self._entries) > 2 * destination_totals.DESTINATIONS_MAX:
+            self._entries = list(destination_totals.merge(self._entries))
 
     def take(self) -> list[c.SentTo]:
         """Return the totals for a command, and start again from zero."""
-        entries, self._entries = self._entries, ()
+        entries, self._entries = destination_totals.merge(self._entries), []
         return [
             c.SentTo(host=host, port=port, requests=requests, sent_bytes=sent_bytes)
             for host, port, requests, sent_bytes in entries
