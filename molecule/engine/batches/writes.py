@@ -138,6 +138,7 @@ def describe(run: Run, frame: Effects) -> BatchWrite | None:
         step_contexts.key_suffix(run, sequence),
         frozenset(frame.batching.refused if frame.batching else ()),
         None if is_shared else step_contexts.NameResolver(run, sequence).names,
+        next(filter(is_batch, sequence.documents.items[frame.next + 1 : frame.next + 2]), None),
     )
 
 

@@ -266,6 +266,8 @@ class BatchWrite:
     """The indexes of the documents that are left out, because the target has refused them."""
     names_of: Callable[[Document], Names] | None = None
     """Returns a document's variables, if `$parent` or `$error` differs between the documents."""
+    following: Document | None = None
+    """The batch that the next request will probably write."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ __all__ = ["Array", "pa", "pc"]
 
 Array = Any
 _LENGTH_BYTES: Final = 8
+_STREAM_END_BYTES: Final = 8
 _OFFSET: Final = struct.Struct("i")
 _BYTE_MAX: Final = 255
 _INTEGER_JSON_BYTES: Final = 8
@@ -120,10 +121,14 @@ def unpack(packed: bytes) -> Array:
 
 
 def _to_stream(one_value: Array) -> Any:
-    batch, sink = pa.record_batch([one_value], [""]), pa.BufferOutputStream()
+    batch = pa.record_batch([one_value], [""])
+    # A growing buffer would copy its content several times.
+    size_bytes = len(batch.schema.serialize()) + pa.ipc.get_record_batch_size(batch)
+    content = pa.allocate_buffer(size_bytes + _STREAM_END_BYTES)
+    sink = pa.FixedSizeBufferWriter(content)
     with pa.ipc.new_stream(sink, batch.schema) as writer:
         writer.write_batch(batch)
-    return sink.getvalue()
+    return content[: sink.tell()]
 
 
 def _from_stream(content: Any) -> Any:

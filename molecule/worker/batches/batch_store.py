@@ -50,7 +50,7 @@ class BatchStore:
         self._waiting: set[Future[Any]] = set()
         self._is_closed = False
         self._last: tuple[Document, Rows] | None = None
-        """The batch that was last loaded in part, because its other parts are needed next."""
+        """The batch that is needed next, because it was loaded in part or ahead."""
 
     def _bind_loop(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -88,13 +88,23 @@ class BatchStore:
 
     def load(self, document: Document) -> Rows:
         """Return the rows of a batch, which is fetched if an earlier owner stored it."""
+        key, rows = self._decode(document)
+        self._last = (key, rows) if document.value.count < rows.count else None
+        return row_codec.selected(rows, document.value)
+
+    def load_ahead(self, document: Document) -> None:
+        """Decompress a batch for the next `load`."""
+        _, rows = self._last = self._decode(document)
+        for role, _, column in rows.stored_columns():
+            _ = column.values if role == "ids" else column.array
+
+    def _decode(self, document: Document) -> tuple[Document, Rows]:
         self._check_open()
         batch: Batch = document.value
-        key = batch.changed(start=0, count=0, local=None).held_by(document)
-        last = self._last
-        rows = last[1] if last and last[0] == key else row_codec.decode(self._read(batch), document)
-        self._last = (key, rows) if batch.count < rows.count else None
-        return row_codec.selected(rows, batch)
+        key, last = batch.changed(start=0, count=0, local=None).held_by(document), self._last
+        if last and last[0] == key:
+            return last
+        return key, row_codec.decode(self._read(batch), document)
 
     def wait_for(self, work: Callable[[], Coroutine[Any, Any, _Result]]) -> _Result:
         """Run a coroutine on the event loop and wait for its result."""

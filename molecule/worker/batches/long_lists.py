@@ -123,7 +123,11 @@ class LongLists:
 
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""
-        return await self._in_thread(write_preparation.prepare, item.step, write, self.store)
+        prepared = await self._in_thread(write_preparation.prepare, item.step, write, self.store)
+        if write.following is not None and self._thread is not None and not self._is_closed:
+            # This runs while the target works. If it fails, the next request reports the error.
+            self._thread.submit(self.store.load_ahead, write.following)
+        return prepared
 
     def joint_requests(self, item: PerformRequest) -> JointRequests | None:
         """Return the requests of a joint write, which are prepared as they are read."""

@@ -72,7 +72,10 @@ def selection(item: RunBatches, rows: Rows, outcome: BatchOutcome) -> list[objec
 
 def rows_with(rows: Rows, mask: Sequence[object], *, result: bool) -> Rows:
     """Return the rows for which `selection` gave this result."""
-    return rows.where([holds is result for holds in mask]) if result in mask else Rows(0)
+    count = mask.count(result)
+    if count in (0, len(mask)):
+        return rows if count else Rows(0)
+    return rows.where([holds is result for holds in mask])
 
 
 def continuing(item: RunBatches, outcome: BatchOutcome) -> list[Document]:

@@ -6,6 +6,7 @@ Arrow's parser is lenient, so a regular expression first proves that the quoting
 import codecs
 from collections.abc import Collection
 from functools import reduce
+from typing import Final
 
 from pyarrow import csv
 
@@ -13,6 +14,8 @@ from molecule.component.formats.delimited.row_splitting import Dialect
 from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
 from molecule.model.encoding.arrow_columns import ArrowColumn
 from molecule.model.encoding.columns import Column, Kind
+
+_ASCII_WHITESPACE: Final = b" \t\n\v\f\r\x1c\x1d\x1e\x1f"
 
 
 def split(content: bytes, dialect: Dialect, width: int, *, count: int, held: int) -> list[Column]:
@@ -58,7 +61,10 @@ def _has_blank_row(arrays: list[Array]) -> bool:
 
 def cleaned(column: Column, nulls: Collection[str], *, trim: bool) -> Column:
     """Return a column of `split` with its nulls, and with `trim` without surrounding whitespace."""
-    trimmed = pc.utf8_trim_whitespace(column.array)
+    trimmed = column.array
+    content = characters(trimmed)
+    if not content.isascii() or any(map(content.__contains__, _ASCII_WHITESPACE)):
+        trimmed = pc.utf8_trim_whitespace(trimmed)
     array = trimmed if trim else column.array
     if nulls:
         is_null = reduce(pc.or_, (pc.equal(trimmed, text(null)) for null in nulls))

@@ -13,7 +13,7 @@ import hashlib
 import re
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
@@ -45,11 +45,18 @@ _CLAIM_UNLESS_GROUPED: Final = f"""
 
 @dataclass(frozen=True, slots=True)
 class _Siblings:
-    """The rows whose keys differ only in a number: their indexes, and those numbers."""
+    """The rows whose keys differ only in a number: their indexes, and those numbers, sorted."""
 
     start: str
     indexes: Sequence[int]
     numbers: Sequence[int]
+
+    @classmethod
+    def of(cls, start: str, indexes: Sequence[int], numbers: Sequence[int]) -> "_Siblings":
+        if isinstance(numbers, range) or (ascending := sorted(numbers)) == numbers:
+            return cls(start, indexes, numbers)
+        order = sorted(range(len(numbers)), key=numbers.__getitem__)
+        return cls(start, list(map(indexes.__getitem__, order)), ascending)
 
 
 async def claim(client: Sql, connection: "AsyncConnection", call: CallContext) -> bool:
@@ -88,11 +95,10 @@ async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallConte
             if key in seen:
                 done.add(index)
             seen.add(key)
-    new_keys, grouped = _group_keys(families, done)
-    if len(grouped) + len(done) < count:
-        new_keys += [
-            key for at, key in enumerate(keys.all()) if at not in done and at not in grouped
-        ]
+    new_keys, groups = _group_keys(families, done)
+    if sum(map(len, groups)) + len(done) < count:
+        claimed = done.union(*groups)
+        new_keys += [key for at, key in enumerate(keys.all()) if at not in claimed]
     await _insert(client, connection, new_keys)
     return [index not in done for index in range(count)] if done else [True] * count
 
@@ -118,13 +124,13 @@ async def _lock(
 def _families(keys: RowKeys) -> list[_Siblings]:
     if keys.numbers is not None:
         start = _siblings_start(keys, keys.head, keys.tail)
-        return [_Siblings(start, range(len(keys.numbers)), keys.numbers)]
+        return [_Siblings.of(start, range(len(keys.numbers)), keys.numbers)]
     found: dict[tuple[str, str], list[tuple[int, int]]] = defaultdict(list)
     for index, key in enumerate(keys.listed):
         if parts := _NUMBERED.fullmatch(key):
             found[parts[1], parts[3]].append((index, int(parts[2])))
     return [
-        _Siblings(_siblings_start(keys, *ends), *zip(*members, strict=True))
+        _Siblings.of(_siblings_start(keys, *ends), *zip(*members, strict=True))
         for ends, members in found.items()
     ]
 
@@ -163,8 +169,8 @@ async def _covered(
         return set()
     low, high = _group_key_bounds(keys)
     if len(families) == 1:
-        low = _block_start(families[0].start, min(families[0].numbers) // _BLOCK)
-        high = _block_start(families[0].start, max(families[0].numbers) // _BLOCK + 1)
+        low = _block_start(families[0].start, families[0].numbers[0] // _BLOCK)
+        high = _block_start(families[0].start, families[0].numbers[-1] // _BLOCK + 1)
     table = _table()
     key = table.c.effect_key
     query = table.select().where(key > _bound(client, low), key < _bound(client, high))
@@ -175,41 +181,45 @@ async def _covered(
             bitmaps[start] |= int(bitmap, 16)
     covered: set[int] = set()
     for family in families if bitmaps else ():
-        blocks = {number // _BLOCK for number in family.numbers}
-        written = {
-            block * _BLOCK + place
-            for block in blocks
-            if (bits := bitmaps.get(_block_start(family.start, block)))
-            for place, bit in enumerate(_BITS)
-            if bits & bit
-        }
-        covered.update(compress(family.indexes, map(written.__contains__, family.numbers)))
+        for block, span in _blocks(family.numbers):
+            if bits := bitmaps.get(_block_start(family.start, block)):
+                are_written = (bits & _BITS[number % _BLOCK] for number in family.numbers[span])
+                covered.update(compress(family.indexes[span], are_written))
     return covered
 
 
-def _group_keys(families: Iterable[_Siblings], done: set[int]) -> tuple[list[str], set[int]]:
-    """Return the group keys for the rows that are not done, and the indexes that they cover."""
+def _blocks(numbers: Sequence[int]) -> Iterator[tuple[int, slice]]:
+    """Yield each block that has some of the sorted numbers, and their positions."""
+    start = 0
+    while start < len(numbers):
+        block = numbers[start] // _BLOCK
+        stop = bisect_left(numbers, (block + 1) * _BLOCK, start)
+        yield block, slice(start, stop)
+        start = stop
+
+
+def _group_keys(
+    families: Iterable[_Siblings], done: set[int]
+) -> tuple[list[str], list[Sequence[int]]]:
+    """Return the group keys for the rows that are not done, and the indexes that each covers."""
     keys: list[str] = []
-    grouped: set[int] = set()
+    groups: list[Sequence[int]] = []
     for family in families:
         numbers, indexes = family.numbers, family.indexes
         if done:
             numbers = [one for at, one in zip(indexes, numbers, strict=True) if at not in done]
             indexes = [at for at in indexes if at not in done]
-        order = sorted(range(len(numbers)), key=numbers.__getitem__)
-        numbers, start = sorted(numbers), 0
-        while start < len(numbers):
-            block = numbers[start] // _BLOCK
-            stop = bisect_left(numbers, (block + 1) * _BLOCK, start)
-            if stop - start >= _GROUP_MIN:
-                keys.append(f"{_block_start(family.start, block)}x{_bitmap(numbers[start:stop]):x}")
-                grouped.update(map(indexes.__getitem__, order[start:stop]))
-            start = stop
-    return keys, grouped
+        for block, span in _blocks(numbers):
+            if span.stop - span.start >= _GROUP_MIN:
+                keys.append(f"{_block_start(family.start, block)}x{_bitmap(numbers[span]):x}")
+                groups.append(indexes[span])
+    return keys, groups
 
 
-def _bitmap(numbers: Iterable[int]) -> int:
+def _bitmap(numbers: Sequence[int]) -> int:
     """Return a bit for the position of each number in its block."""
+    if isinstance(numbers, range):
+        return ((1 << len(numbers)) - 1) << (numbers[0] % _BLOCK)
     digits, one = bytearray(b"0" * _BLOCK), ord("1")
     for number in numbers:
         digits[number % _BLOCK] = one

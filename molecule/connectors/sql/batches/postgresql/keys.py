@@ -2,9 +2,13 @@
 
 # ruff: noqa: S608  # The statements contain only quoted names and integers.
 
+from collections.abc import Callable
 from typing import Any, Final
 
+import orjson
+
 from molecule.connectors.sql.batches.postgresql.loops import fetch
+from molecule.connectors.sql.batches.tables import computed_during
 
 _BIGINT_BITS: Final = 64
 _SAMPLE_KEYS: Final = 61
@@ -13,20 +17,33 @@ _DENSE_SPAN: Final = 3
 
 
 async def stored_keys(
-    driver: Any, table: str, column: str, keys: list[Any], *, share_max: float
+    driver: Any,
+    table: str,
+    column: str,
+    keys: list[Any],
+    *,
+    share_max: float,
+    if_all_new: Callable[[], object],
 ) -> set[Any] | None:
     """Return those of the integers or strings that an indexed column holds. The names are quoted.
 
     Returns None if they are, or a sample suggests that they are, more than `share_max` of all.
+    If a sample suggests that there are none, `if_all_new` runs in a thread during the search.
     """
     are_integers = isinstance(keys[0], int)
     type_ = "bigint" if are_integers else "text"
-    listed = f"= ANY(CAST($1 AS {type_}[]))"
 
     async def select(condition: str, *parameters: Any) -> list[Any]:
         query = f"SELECT CAST({column} AS {type_}) FROM {table} kept WHERE {column} {condition}"
         sql = f"SELECT ARRAY({query})"
         return list((await fetch(driver, sql, parameters))[0][0])
+
+    async def select_among(wanted: list[Any]) -> list[Any]:
+        if not are_integers:
+            return await select("= ANY(CAST($1 AS text[]))", wanted)
+        # The driver encodes one long string ten times faster than an array.
+        literal = f"{{{orjson.dumps(wanted)[1:-1].decode()}}}"
+        return await select("= ANY((SELECT CAST(CAST($1 AS text) AS bigint[]))::bigint[])", literal)
 
     stored = None
     if are_integers:
@@ -39,7 +56,11 @@ async def stored_keys(
             stored = set(in_range).intersection(keys)
     if stored is None:
         sample = keys[:: len(keys) // _SAMPLE_KEYS + 1]
-        if len(await select(listed, sample)) > share_max * len(sample):
+        sampled = await select_among(sample)
+        if len(sampled) > share_max * len(sample):
             return None
-        stored = set(await select(listed, keys))
+        if sampled:
+            stored = set(await select_among(keys))
+        else:
+            stored = set((await computed_during(select_among(keys), if_all_new))[0])
     return stored if len(stored) <= share_max * len(keys) else None

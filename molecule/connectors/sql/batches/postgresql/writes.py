@@ -5,7 +5,7 @@ Invariant: if several rows of an upsert have the same `match` values, the last o
 
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
 from molecule.component.batches.contract import refuse_rows
@@ -284,21 +284,20 @@ class PostgresqlWriter(TableWriter):
         self, template: str, rows: TableRows, key: str, traits: _Traits
     ) -> bool:
         """Update the stored rows and copy the others, or return False without writing."""
-        is_integer = self.columns[key].name in INTEGER_TYPES
-        keys = list(map(int if is_integer else str, rows.columns[key].values))
-        lookup = stored_keys(
+        keys = _keys(rows.columns[key], is_integer=self.columns[key].name in INTEGER_TYPES)
+        encode_all = cache(partial(_encoded, rows))
+        stored = await stored_keys(
             await self.driver(),
             quoted_name(self.table),
             tables.quoted(self.connection, key),
             keys,
             share_max=_STORED_SHARE_MAX if traits.can_reorder else 0,
+            if_all_new=encode_all,
         )
-        columns = rows.columns.values()  # Reading `array` decompresses a column.
-        stored, _ = await tables.computed_during(lookup, lambda: [one.array for one in columns])
         if stored is None:
             return False
         if not stored:
-            await self._copy(*await tables.computed(rows.count, partial(_encoded, rows)))
+            await self._copy(*await tables.computed(rows.count, encode_all))
             return True
         old = [at for at, one in enumerate(keys) if one in stored]
         statement = await self._statement(template, rows, [key], old)
@@ -410,6 +409,12 @@ class PostgresqlWriter(TableWriter):
 def _encoded(rows: TableRows) -> tuple[list[str], bytes, int]:
     """Return the columns and the lines for `COPY`, and the number of rows."""
     return list(rows.columns), copy_lines(rows.columns.values()), rows.count
+
+
+def _keys(column: Column, *, is_integer: bool) -> list[Any]:
+    if column.kind is (Kind.INTEGER if is_integer else Kind.TEXT):
+        return column.values
+    return list(map(int if is_integer else str, column.values))
 
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:
