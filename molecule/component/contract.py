@@ -235,6 +235,10 @@ class Reply:
     """
     types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False)
     """The SQL types that the fields of `values` and `upcoming` have at their source."""
+    upcoming_types: Mapping[int, FieldTypes] = field(
+        default_factory=dict, kw_only=True, compare=False
+    )
+    """The types of those entries of `upcoming`, by index, for which `types` does not hold."""
     receipt: Receipt | None = field(default=None, kw_only=True, compare=False)
     """The target's own counts for this request, if it reports any."""
 

@@ -13,6 +13,7 @@ from molecule.model.field_types import (
     NO_TYPES,
     Family,
     FieldTypes,
+    is_binary,
     nest,
     parse,
     shared_type,
@@ -35,12 +36,13 @@ def has_types(value: Any, types: FieldTypes) -> bool:
 class TypeSource:
     """A value with its types, from which any number of outputs inherit."""
 
-    __slots__ = ("_by_field", "_by_text", "_is_indexed", "_types", "_value")
+    __slots__ = ("_by_array", "_by_field", "_by_text", "_is_indexed", "_types", "_value")
 
     def __init__(self, value: Any, types: FieldTypes) -> None:
         self._value, self._types = value, types
         self._by_field: dict[tuple[str, type, Any], str] = {}
         self._by_text: dict[str, str] = {}
+        self._by_array: dict[tuple[str | None, str], str] = {}
         self._is_indexed = False
 
     def types_of(self, output: Any) -> FieldTypes:
@@ -66,6 +68,10 @@ class TypeSource:
             return self._by_field.get((name, str, cell)) or self._by_text.get(cell, "")
         if cell is None or isinstance(cell, int | float):
             return self._by_field.get((name, type(cell), cell), "")
+        if self._by_array and type(cell) is list:
+            key = array_key(cell)
+            if declared := self._by_array.get((name, key)) or self._by_array.get((None, key)):
+                return declared
         if depth < _DEPTH_MAX and type(cell) is dict:
             fields = ((key, self.type_of(key, item, depth + 1)) for key, item in cell.items())
             return nest({key: declared for key, declared in fields if declared})
@@ -87,11 +93,26 @@ class TypeSource:
                     _add(self._by_field, (name, type(cell), cell), declared)
                 elif (inner := unnest(declared)) is not NO_TYPES:
                     self._index(cell, inner)
+                elif type(cell) is list and declared.endswith("[]"):
+                    self._add_array(name, cell, declared)
+
+    def _add_array(self, name: str, items: list[Any], declared: str) -> None:
+        key = array_key(items)
+        _add(self._by_array, (name, key), declared)
+        if any(items) and is_binary(declared.rstrip("[]")):
+            _add(self._by_array, (None, key), declared)
 
     def _add_text(self, name: str, text: str, declared: str) -> None:
         _add(self._by_field, (name, str, text), declared)
         if len(text) >= _DISTINCTIVE_LENGTH:
             _add(self._by_text, text, "" if parse(declared).family in _PLAIN else declared)
+
+
+def array_key(value: Any) -> str:
+    """Return a string that equal arrays share, whether their bytes are base64 or not."""
+    if type(value) is list:
+        return f"[{','.join(map(array_key, value))}]"
+    return repr(base64.b64encode(value).decode() if type(value) is bytes else value)
 
 
 def _add(index: dict[Any, str], key: Any, declared: str) -> None:

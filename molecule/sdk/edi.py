@@ -1,5 +1,6 @@
 """X12 and EDIFACT envelopes and schemas, and the records of exchanges with trading partners."""
 
+from molecule.component.batches.binary_fields import content_of
 from molecule.component.clients.connection_choice import (
     MORE_CONNECTIONS,
     ConnectionChoice,
@@ -33,6 +34,7 @@ __all__ = [
     "TableChange",
     "Violation",
     "chosen_client",
+    "content_of",
     "describe_violations",
     "element_value",
     "flatten",

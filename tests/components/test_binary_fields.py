@@ -1,8 +1,13 @@
 """A component takes a row with bytes, as a query returns it, or names the field or the fix."""
 
+import base64
 import re
 from dataclasses import replace
 
+import pytest
+
+from molecule.connectors.sql.dialects.binary_parameters import binary_placeholders
+from molecule.connectors.sql.statement import Statement
 from molecule.model.errors import StepError
 from molecule.sdk.testing import contract, make_step
 from tests.components.builders import REGISTRY, a_context, a_document
@@ -37,3 +42,85 @@ def test_a_queue_item_keeps_its_bytes():
     step = make_step("{type: queue.put, queue: q}").component
     request = step.prepare(a_document({"photo": b"\xff\xd8"}), a_context())
     assert (request.body["value"], request.types) == ('{"photo":"/9g="}', {"photo": "bytea"})
+
+
+PHOTO = b"\xff\xd8\xff"
+MAPPED = replace(a_document({"photo": "/9j/"}), types={"photo": "bytea"})
+POST = "type: http.request, connection: c, method: POST, path: /, headers: {Content-Type: %s}"
+WRITE = "type: file.write, connection: c, path: a, format: %s"
+
+
+def output_of(step, document):
+    context = a_context()
+    if hasattr(step, "prepare"):
+        return step.prepare(document, context).body["content"]
+    emitted = step.process(document, context)
+    return context.answers[0].body if context.answers else emitted.document.value
+
+
+@pytest.mark.parametrize("document", [MAPPED, a_document({"photo": PHOTO})])
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        (WRITE % "bytes, content: '${photo}'", PHOTO),
+        (WRITE % "auto, content: '${photo}'", PHOTO),
+        (WRITE % "auto, content: '${$string(photo)}'", b"/9j/"),
+        (WRITE % "text, content: '${photo}'", b"/9j/"),
+        ("type: kafka.publish, connection: c, topic: t, format: bytes, content: '${photo}'", PHOTO),
+        ("type: as2.send, connection: c, content: '${photo}'", PHOTO),
+        (POST % "image/jpeg" + ", body: '${photo}'", PHOTO),
+        (POST % "application/json" + ", body: '${photo}'", b'"/9j/"'),
+        (POST % "multipart/form-data" + ", body: {f: {filename: a, content: '${photo}'}}", PHOTO),
+        (POST % "multipart/form-data" + ", body: {f: {filename: a, base64: '${photo}'}}", PHOTO),
+        (POST % "multipart/form-data" + ", body: {f: '${photo}'}", b"/9j/"),
+        ("type: respond, headers: {Content-Type: image/jpeg}, body: '${photo}'", PHOTO),
+        ("type: respond, body: '${photo}'", b"/9j/"),
+        ("type: data.encode, as: hex, from: photo", "ffd8ff"),
+        (
+            (
+                "type: mail.send, connection: c, from: a@example.com, to: b@example.com, "
+                "subject: s, text: t, attachments: [{from: photo}]"
+            ),
+            b"\r\n/9j/\r\n",
+        ),
+    ],
+)
+def test_binary_content_gets_the_bytes_and_text_gets_base64(document, fields, expected):
+    assert expected in output_of(make_step(f"{{{fields}}}").component, document)
+
+
+def test_a_mapped_binary_field_can_still_be_decoded():
+    step = make_step("{type: data.decode, as: base64, from: photo}").component
+    assert output_of(step, MAPPED) == PHOTO
+
+
+def test_a_mapped_attachment_is_split_like_the_original():
+    files = [{"name": "a.csv", "content": base64.b64encode(b"id,n\n1,2\n").decode()}]
+    document = replace(a_document({"files": files}), types={"files": '{"content":"bytea"}'})
+    step = make_step("{type: split, from: files, format: csv}").component
+    (emitted,) = step.process(document, a_context())
+    assert emitted.document.value == {"id": "1", "n": "2"}
+
+
+@pytest.mark.parametrize("given", ["parameters: {p: photo}", "arguments: '[photo]'"])
+def test_a_routines_request_has_the_types_that_a_checkpoint_needs(given):
+    step = make_step(f"{{type: sql.call, connection: c, routine: r, {given}}}").component
+    assert list(step.prepare(MAPPED, a_context()).types.values()) == ["bytea"]
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        ("INSERT INTO t VALUES (:a, :b, :c), (:d, concat(1, ','), :e)", "acde"),
+        ("REPLACE INTO `t` (`the photo`, note) SELECT :a, :b FROM u WHERE n = :c", "a"),
+        ("INSERT INTO t (id) VALUES (FROM_BASE64(:a)) ON DUPLICATE KEY UPDATE note = :b", ""),
+        ("INSERT INTO t (note) VALUES (:a) ON DUPLICATE KEY UPDATE note = :a, ID = :b", "b"),
+        ("UPDATE t SET `the photo` = COALESCE(:a, `the photo`) WHERE :b = t.id", "ab"),
+        ("SELECT 'id = :a' FROM t WHERE TO_BASE64(id) = :a OR id NOT IN (:b, :c)", "bc"),
+        ("UPDATE t SET note = :a WHERE id = :a", ""),
+    ],
+)
+def test_the_placeholders_of_binary_columns_are_recognized(sql, expected):
+    tables = {"t": {"id": "binary(16)", "note": "text", "the photo": "longblob"}}
+    statement = Statement.of("SELECT 1").rewritten(sql)
+    assert binary_placeholders(statement.without_literals(), tables) == set(expected)

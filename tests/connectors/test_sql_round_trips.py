@@ -53,6 +53,50 @@ async def test_a_copy_equals_its_source(target, tmp_path, *, route, stored, batc
     assert await target.run(query.format("copied")) == await target.run(query.format("t"))
 
 
+FIELDS = "{id: id, facts: facts, photos: photos}"
+LOOKUP = (
+    "type: sql.lookup, connection: db, parameters: {id: id}, "
+    "statement: 'SELECT * FROM t WHERE id = :id'"
+)
+INSERT = "type: sql.insert, connection: db, table: copied"
+WRITES = {
+    "statement": [
+        (
+            f"type: sql.execute, connection: db, parameters: {FIELDS}, "
+            "statement: 'INSERT INTO copied VALUES (:id, :facts, :photos)'"
+        )
+    ],
+    "routine": [f"type: sql.call, connection: db, routine: put, parameters: {FIELDS}"],
+    "script": ["type: script, code: 'return dict(document)'", INSERT],
+    "lookup": [LOOKUP, INSERT],
+    "nested lookup": [
+        "type: map, to: {id: id, k: $}",
+        LOOKUP + ", when: id > 0, output: {into: k}",
+        "type: map, to: {id: id, facts: k.facts, photos: k.photos}",
+        INSERT,
+    ],
+}
+
+
+@pytest.mark.parametrize("route", WRITES)
+@pytest.mark.parametrize("batch_rows", [3, 100])
+@pytest.mark.parametrize("photos", ["NULL", "ARRAY[decode('00', 'hex'), NULL]"])
+async def test_json_nulls_and_binary_arrays_are_kept(target, route, batch_rows, photos):
+    columns = "(id int, facts jsonb, photos bytea[])"
+    await target.run("DROP TABLE IF EXISTS t, copied")
+    for name in ("t", "copied"):
+        await target.run(f"CREATE TABLE {name} {columns}")
+    body = "INSERT INTO copied VALUES (id, facts, photos)"
+    await target.run(f"CREATE OR REPLACE PROCEDURE put {columns} LANGUAGE sql AS '{body}'")
+    for number, facts in enumerate(MIXED * 2):
+        await target.run(f"INSERT INTO t VALUES ({number}, {facts}, {photos})")
+    steps = ", ".join(f"{{id: s{at}, {one}}}" for at, one in enumerate([READ, *WRITES[route]]))
+    connections, limits = {"db": ("sql", target.settings)}, Limits(batch_rows=batch_rows)
+    assert not (await Load(f"steps: [{steps}]", connections, limits=limits).outcome()).error
+    query = "SELECT facts::text, photos FROM {} ORDER BY id"
+    assert await target.run(query.format("copied")) == await target.run(query.format("t"))
+
+
 async def through_a_file(target, folder, case):
     """Export a table and import it again. Return the error, and whether the tables are equal."""
     type_, stored, format_, schema = (*case, "")[:4]

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from molecule.call_timeouts import time_limit
+from molecule.component.batches.binary_fields import content_of
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -97,7 +98,8 @@ class BaseWrite:
         """Build the request from the file's path and its serialized content."""
         name = self.paths.normalize(self._path.text(document, context.names))
         check_name(name)
-        value = self._content.value(document, context.names) if self._content else document.value
+        takes_bytes = self._format in ("auto", "bytes")
+        value = content_of(self._content, document, context.names, takes_bytes=takes_bytes)
         if value is None and self._format == "auto":
             value = b""
         content: bytes | Stored = value

@@ -17,6 +17,7 @@ from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import client_status_error
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
+from molecule.connectors.http.request_bodies import body_value
 from molecule.connectors.http.response_bodies import (
     FORMATS,
     conform_body,
@@ -163,7 +164,9 @@ class HttpRequest:
         if self._method not in SAFE_METHODS and not (
             self._method == "DELETE" and self._body is None
         ):
-            body = self._body.value(visible, context.names) if self._body else document.value
+            body = body_value(
+                self._body, visible if self._body else document, context.names, headers
+            )
             content, headers = self._encoder.encode(body, headers, document)
         return Request(
             f"{self._method} {path}",

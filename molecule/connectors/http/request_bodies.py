@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 
 import orjson
 
+from molecule.component.batches.binary_fields import content_of, is_binary_media, with_all_bytes
 from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
 from molecule.component.json_schema import Schema
@@ -19,7 +20,8 @@ from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.connectors.http.parameters import flatten
 from molecule.expression.expression import data_error
-from molecule.expression.template import format_scalar
+from molecule.expression.names import Names
+from molecule.expression.template import Template, format_scalar
 from molecule.model.document import Document, Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
@@ -123,6 +125,25 @@ class BodyEncoder:
             raise data_error(error.message, field="layout") from None
         except LookupError:
             raise _body_error(f"the charset {charset} is unknown") from None
+
+
+def body_value(
+    template: Template | None, document: Document, names: Names, headers: Mapping[str, str]
+) -> Any:
+    """Return the value to encode, with the bytes of a binary body or of a form's files."""
+    header = next((text for name, text in headers.items() if name.lower() == "content-type"), "")
+    value = content_of(template, document, names, takes_bytes=is_binary_media(header))
+    if not (isinstance(value, dict) and header.lower().startswith(_MULTIPART)):
+        return value
+    restored = with_all_bytes(template, value, document, names)
+    return {name: _with_file_bytes(field, restored[name]) for name, field in value.items()}
+
+
+def _with_file_bytes(field: Any, restored: Any) -> Any:
+    if isinstance(field, list):
+        return list(map(_with_file_bytes, field, restored))
+    has_content = isinstance(field, dict) and _is_file(field) and "content" in field
+    return {**field, "content": restored["content"]} if has_content else field
 
 
 def _default_type(value: Any, document: Document | None) -> str:

@@ -7,6 +7,7 @@ can recognize a duplicate.
 import hashlib
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -18,6 +19,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import nest
 
 _RECIPIENTS_MAX: Final = 100
 """The number of recipients that RFC 5321 requires every server to accept."""
@@ -187,8 +189,9 @@ def _collect_attachments(entries: Any, document: Document) -> list[Attachment]:
     if not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
         raise data_error("attachments: must be a list of {from, name}", field="attachments")
     attachments: list[Attachment] = []
+    whole = with_bytes(document.value, nest(document.types))
     for entry in entries:
-        name, value = entry.get("from"), document.value
+        name, value = entry.get("from"), whole
         if name is not None:
             value = value.get(name) if isinstance(value, dict) else None
         if isinstance(value, list):

@@ -11,9 +11,9 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
 from molecule.connectors.sql.dialects.first_rows import Result
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
-from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_row
+from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_types
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
-from molecule.connectors.sql.statement import parameter_values
+from molecule.connectors.sql.statement import typed_parameters
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -111,7 +111,7 @@ class SqlCall:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the routine's parameter values."""
-        values = parameter_values(self._parameters, document, context)
+        values, types = typed_parameters(self._parameters, document, context)
         if self._arguments:
             listed = mark_bytes(self._arguments.value(document, context.names), document.value)
             if not isinstance(listed, list) or not listed:
@@ -119,8 +119,8 @@ class SqlCall:
                 raise data_error(message, field="arguments")
             values = {str(position): value for position, value in enumerate(listed, 1)}
             types = inherited_types(document.value, document.types, values)
-            values = dict(marked_row(values, types))
-        return Request(f"call {self._routine}", values)
+            types = {**types, **marked_types(values)}
+        return Request(f"call {self._routine}", values, types=types)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Call the routine and return its rows."""
@@ -132,7 +132,8 @@ class SqlCall:
                     client.dialect, connection, call.effect_key
                 )
                 return Reply(shape_output(stored or [], self._rows), "already done")
-            returned = await client.dialect.call(connection, self._routine, request.body)
+            parameters = client.dialect.marked_parameters(request.body, request.types)
+            returned = await client.dialect.call(connection, self._routine, parameters)
             rows, left_out = await self._read(client, connection, returned)
             values = shape_output(list(rows), self._rows)
             if self._exactly_once:

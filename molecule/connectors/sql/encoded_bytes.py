@@ -46,7 +46,10 @@ def marked_column(column: Column) -> Column:
     """Return a column in which the strings of a binary or JSON type are marked."""
     if not any(map(_needs_marks, set(column.mixed or (column.declared,)))):
         return column
-    return Column(list(map(_marked, column.values, column.value_types())))
+    types = column.value_types()
+    marked = Column(list(map(_marked, column.values, types)), declared=column.declared)
+    marked.mixed = column.mixed
+    return marked
 
 
 def marked_types(rows: Any) -> FieldTypes:

@@ -7,7 +7,6 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.encoded_bytes import marked_row, marked_types
 from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
@@ -72,19 +71,18 @@ class SqlExecute:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the statement's parameter values."""
-        values = self._statement.values(document, context)
-        return Request(self._statement.summary, values, types=marked_types(values))
+        return self._statement.request(document, context)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of changed rows, or 0 if the effect key was already claimed."""
         client.dialect.check_statement(self._statement.source)
-        values = marked_row(request.body, request.types)
+        values = client.dialect.marked_parameters(request.body, request.types)
         if done := await statements.execute(
             client, self._statement, values, call, exactly_once=self._exactly_once
         ):
             rows, receipt = done
             return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
-        async with self._action.table.transaction(client, call, rows_of(values, {})) as write:
+        async with self._action.table.transaction(client, call, rows_of(request.body, {})) as write:
             connection = write.writer.connection
             if self._exactly_once and not await effect_ledger.claim(client, connection, call):
                 write.writer.counts.already_written = 1

@@ -18,7 +18,6 @@ from molecule.model.effect import Effect
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES
 from molecule.model.type_inheritance import TypeSource
 
 
@@ -126,8 +125,7 @@ class SqlLookup:
             except KeyError:
                 break
         values = self._values(request.body, lookups)
-        types = NO_TYPES if self._key else lookups.types
-        return Reply(values, lookups.summary, upcoming=tuple(upcoming), types=types)
+        return self._reply(lookups, values, upcoming, lookups.summary)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the request bodies of a batch of documents."""
@@ -149,7 +147,18 @@ class SqlLookup:
         results = converted_values(range(len(keys)), values, refused)
         if refused:
             raise refuse_rows(refused)
-        return Reply(upcoming=tuple(results), types=lookups.types)
+        return self._reply(lookups, (), results)
+
+    def _reply(
+        self, lookups: Lookups, values: tuple[Any, ...], upcoming: list[Any], detail: str = ""
+    ) -> Reply:
+        if self._key:
+            return Reply(values, detail, upcoming=tuple(upcoming))
+        types = lookups.types_of(values)
+        own = {
+            at: one for at, one in enumerate(map(lookups.types_of, upcoming)) if one is not types
+        }
+        return Reply(values, detail, upcoming=tuple(upcoming), types=types, upcoming_types=own)
 
     def _values(self, body: Mapping[str, Any], lookups: Lookups) -> tuple[Any, ...]:
         results = [self._result(key, lookups.rows(key)) for key in body["keys"]]

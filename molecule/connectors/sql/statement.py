@@ -9,17 +9,19 @@ from typing import Any, Final
 from molecule.component.batches.mapping import map_rows
 from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
-from molecule.component.contract import StepContext
+from molecule.component.contract import Request, StepContext
 from molecule.connectors.sql.encoded_bytes import (
     mark_bytes,
     marked_column,
     marked_row,
+    marked_types,
     may_have_bytes,
 )
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
+from molecule.model.field_types import FieldTypes
 
 _QUOTED: Final = re.compile(
     r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|`[^`]*`|--[^\n]*|/\*.*?\*/", re.DOTALL
@@ -80,6 +82,12 @@ class Statement:
         """The SQL without its terminator."""
         return without_terminator(self.source)
 
+    def without_literals(self) -> str:
+        """Return the SQL without its strings and comments. Quoted names remain."""
+        return _QUOTED.sub(
+            lambda quoted: quoted[0].replace(":", " ") if quoted[0][0] in '`"' else " ", self.source
+        )
+
     def fingerprint(self) -> str:
         """Return a digest of the SQL that ignores comments and the amount of white space."""
         sql = _QUOTED.sub(lambda quoted: " " if quoted[0][0] in "-/" else quoted[0], self.source)
@@ -135,6 +143,11 @@ class Statement:
         """Return the value of each placeholder."""
         return parameter_values(self._parameters, document, context)
 
+    def request(self, document: Document, context: StepContext) -> Request:
+        """Return a request with the value and the type of each placeholder."""
+        values, types = typed_parameters(self._parameters, document, context)
+        return Request(self.summary, values, types=types)
+
     def values_of_batch(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the values for each row, or None if `values` must check each document."""
         if may_have_bytes(rows):
@@ -150,13 +163,21 @@ def parameter_values(
     parameters: Expressions, document: Document, context: StepContext
 ) -> dict[str, Any]:
     """Evaluate the parameters. A missing value is a data error, but null is allowed."""
+    return typed_parameters(parameters, document, context)[0]
+
+
+def typed_parameters(
+    parameters: Expressions, document: Document, context: StepContext
+) -> tuple[dict[str, Any], FieldTypes]:
+    """Like `parameter_values`, but also return the types from which a checkpoint restores marks."""
     evaluated = parameters.values(document, context.names)
     for name in parameters.items:
         if name not in evaluated:
             field = f"parameters.{name}"
             raise data_error(f"{field}: the expression returned no value", field=field)
-    types = mapped_types(parameters, document, evaluated, context.names) if document.types else {}
-    return dict(marked_row(mark_bytes(evaluated, document.value), types))
+    types = mapped_types(parameters, document, evaluated, context.names)
+    values = dict(marked_row(mark_bytes(evaluated, document.value), types))
+    return values, {**types, **marked_types(values)}
 
 
 def without_terminator(sql: str) -> str:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
+from molecule.component.batches.binary_fields import content_of
 from molecule.component.config import Config
 from molecule.component.formats.binary.layout import BINARY_FORMATS
 from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
@@ -176,7 +177,9 @@ class Content:
 
     def value(self, document: Document, names: Names) -> tuple[Any, FieldTypes]:
         """Return the value that `write` serializes, and the types of its fields."""
-        value: Any = self._content.value(document, names) if self._content else document.value
+        value = content_of(
+            self._content, document, names, takes_bytes=self.writer.format == "bytes"
+        )
         return value, inherited_types(document.value, document.types, value)
 
 

@@ -13,7 +13,7 @@ from molecule.model.field_types import nest
 def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:
     """Apply `output` to each row that has an entry in `reply.upcoming`, of at most one value."""
     output, results = frame.node.output, reply.upcoming
-    is_complete = len(results) == len(rows) and None not in results
+    is_complete = len(results) == len(rows) and None not in results and not reply.upcoming_types
     if is_complete and rows.columns is not None and not output.is_property:
         cells = [values[0] if values else None for values in results]
         column = Column(cells, declared=nest(reply.types))
@@ -21,8 +21,8 @@ def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:
     documents = rows.documents()
     for index, values in enumerate(results):
         if values is not None:
-            given = documents[index]
-            outputs = step_outcomes.with_values(run, frame.sequence, given, values, reply.types)
+            given, types = documents[index], reply.upcoming_types.get(index, reply.types)
+            outputs = step_outcomes.with_values(run, frame.sequence, given, values, types)
             if not isinstance(outputs, list):
                 raise BrokenInvariant(f"a prepared row cannot take its result: {outputs.message}")
             (documents[index],) = outputs

@@ -305,8 +305,9 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     joint_writes.share(run, frame, Joint.WRITTEN)
     request_accounting.on_reply(run, frame, event.reply)
     if answered := event.reply.upcoming:
-        for (item, _), result in zip(operation_progress.upcoming(frame), answered, strict=False):
-            item.values, item.types = result, event.reply.types
+        for at, (item, _) in enumerate(operation_progress.upcoming(frame, len(answered))):
+            item.values = answered[at]
+            item.types = event.reply.upcoming_types.get(at, event.reply.types)
             if operation_progress.is_reply_retained(frame):
                 run.confirm(table_writes.effect_key(run, frame, item), "sent")
     if event.has_earlier:

@@ -21,7 +21,7 @@ from molecule.sdk import (
     operation,
     to_json,
 )
-from molecule.sdk.edi import MORE_CONNECTIONS, ConnectionChoice, chosen_client
+from molecule.sdk.edi import MORE_CONNECTIONS, ConnectionChoice, chosen_client, content_of
 
 _MEDIA_TYPE: Final = re.compile(r"[\w.+-]+/[\w.+-]+( *;[ -~]*)?", re.ASCII)
 _HEADER_LENGTH_MAX: Final = 255
@@ -98,7 +98,7 @@ class As2Send:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the content and its headers."""
-        content = self._content.value(document, context.names) if self._content else document.value
+        content = content_of(self._content, document, context.names, takes_bytes=True)
         body: dict[str, Any] = {"content": _encoded(content), "content_type": self._content_type}
         for name, template in self._headers.items():
             text = body[name] = template.text(document, context.names) if template else ""

@@ -3,10 +3,12 @@
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document, Stored
+from molecule.model.field_types import nest, unnest
 
 FROM: Final = Field.texts(
     "Document field that holds the input, or a list of names for a nested field. "
@@ -17,7 +19,7 @@ FROM: Final = Field.texts(
 
 def input_text(document: Document, names: tuple[str, ...]) -> str:
     """Return the string at the path `names`. Raises a `data` error for any other value."""
-    value = input_value(document, names)
+    value = input_value(as_written(document), names)
     if isinstance(value, str):
         return value
     raise data_error(f"from: must be a string, but is {_describe(value)}", field="from")
@@ -57,12 +59,18 @@ def input_value(document: Document, names: tuple[str, ...]) -> Any:
             "`combine`",
             field="from",
         )
+    declared = nest(document.types)
     for depth, name in enumerate(names):
         if not isinstance(value, dict) or name not in value:
             path = " / ".join(names[: depth + 1])
             raise data_error(f"from: the document has no field {path}", field="from")
-        value = value[name]
-    return value
+        value, declared = value[name], unnest(declared).get(name, "")
+    return with_bytes(value, declared)
+
+
+def as_written(document: Document) -> Document:
+    """Return the document for a step that reads text, in which a base64 string stays a string."""
+    return replace(document, types={}) if document.types else document
 
 
 def _describe(value: Any) -> str:

@@ -17,7 +17,7 @@ from molecule.expression.expression import data_error
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
+from molecule.steps.data.content import FROM, as_written, emit_result, input_bytes, input_text
 from molecule.steps.data.encode import ENCODINGS, INVALID_XML_CHARACTER
 from molecule.steps.data.stored_content import loads_stored
 
@@ -126,7 +126,7 @@ class DataDecode:
         try:
             if self._as in _TO_TEXT:
                 return emit_result(document, _TO_TEXT[self._as](input_text(document, self._from)))
-            content = _TO_BYTES[self._as](input_bytes(document, self._from))
+            content = _TO_BYTES[self._as](input_bytes(as_written(document), self._from))
         except ValueError as error:
             raise data_error(
                 f"as: not valid {self._as}: {error_text.describe(error)}", field="as"

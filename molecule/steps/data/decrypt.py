@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.content import FROM
+from molecule.steps.data.content import FROM, as_written
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
     ERRORS,
@@ -74,7 +74,7 @@ class DataDecrypt:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the encrypted content and its associated data."""
-        content = input_content(document, self._from)
+        content = input_content(as_written(document) if self._is_text else document, self._from)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
             f"decrypt {size_of(content)} bytes", {"content": content, "associated": associated}

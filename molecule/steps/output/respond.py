@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import content_of, is_binary_media
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.http_response import Answer
@@ -81,7 +82,8 @@ class Respond:
         status = _parse_status(self._status.value(document, names))
         raw_headers = self._headers.value(document, names) if self._headers is not None else {}
         headers = _parse_headers(raw_headers)
-        body = self._body.value(document, names) if self._body is not None else document.value
+        takes_bytes = is_binary_media(dict(headers).get("content-type", ""))
+        body = content_of(self._body, document, names, takes_bytes=takes_bytes)
         media_type, content = _encode_body(body)
         if status in _WITHOUT_BODY:
             content = b""

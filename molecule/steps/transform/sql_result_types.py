@@ -10,6 +10,7 @@ from typing import Any, Final
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import Family, FieldTypes, parse, widest
+from molecule.model.type_inheritance import array_key
 
 _SAMPLE_PER_PART: Final = 32
 _SHOWN_BY_VALUES: Final = frozenset(
@@ -68,6 +69,8 @@ def _comparable(column: Column) -> list[Any]:
 
 def _key(value: Any) -> str:
     """Return the same key for a value, whichever other values its batch has."""
+    if type(value) is list:
+        return array_key(value)
     return value if isinstance(value, str) else f"\0{value!r}"
 
 

@@ -43,7 +43,11 @@ class PreparedWrite:
         if not reply.upcoming or isinstance(self.indexes, range):
             return reply
         results = dict(zip(self.indexes, reply.upcoming, strict=True))
-        return replace(reply, upcoming=tuple(map(results.get, range(self.indexes[-1] + 1))))
+        return replace(
+            reply,
+            upcoming=tuple(map(results.get, range(self.indexes[-1] + 1))),
+            upcoming_types={self.indexes[at]: one for at, one in reply.upcoming_types.items()},
+        )
 
 
 def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWrite:

@@ -19,7 +19,7 @@ from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.field_types import NO_TYPES
+from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
 _Key = Mapping[str, Any]
 _Rows = list[dict[str, Any]]
@@ -44,6 +44,8 @@ class Lookups:
         self._columns: list[str] = []
         self.types = NO_TYPES
         """The declared types of the rows' fields."""
+        self._own_types: dict[int, tuple[object, FieldTypes]] = {}
+        """The rows that hold JSON's `null`, and their types, by the row's identity."""
         self._queries = self._row_count = 0
         self._branches_max = min(
             _BRANCHES_MAX, _PARAMETERS_MAX // (len(statement.placeholders) or 1)
@@ -59,6 +61,13 @@ class Lookups:
     def rows(self, key: _Key) -> _Rows:
         """Return a key's rows. Raises `KeyError` if they were not fetched."""
         return self._rows[repr(key)]
+
+    def types_of(self, result: Any) -> FieldTypes:
+        """Return the field types of a fetched row, or those that a list of them shares."""
+        if self._own_types and result and isinstance(result, list | tuple):
+            return shared_fields(list(map(self.types_of, result)), result)
+        own = self._own_types.get(id(result))
+        return self.types if own is None else own[1]
 
     async def fetch(self, required: list[_Key], optional: Iterable[_Key]) -> None:
         """Fetch the required keys, and then optional ones until one fails or a limit is near."""
@@ -148,6 +157,9 @@ class Lookups:
             self.types = {
                 name: one for name, one in {**rows.types, **self.types}.items() if name != _NUMBER
             }
+        for row, own in zip(rows, rows.row_types(), strict=True):
+            if own is not rows.types:
+                self._own_types[id(row)] = row, {name: own[name] for name in own if name != _NUMBER}
         return list(rows.names), list(rows)
 
     async def _read_together(self, keys: list[_Key]) -> TypedRows | None:

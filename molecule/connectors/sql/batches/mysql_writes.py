@@ -117,7 +117,7 @@ class MysqlWriter(TableWriter):
 
         refused: Refusals = {}
         repeated = RepeatedStatement(self.connection, await self.driver(), statement)
-        for index, values in enumerate(await tables.computed(len(rows), rows.values)):
+        for index, values in enumerate(await self.parameter_rows(statement, rows)):
             try:
                 count = await repeated.run(statement_values(values, exact_fractions=True))
                 self.counts.add(1, count)

@@ -77,8 +77,9 @@ class SqliteWriter(TableWriter):
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""
         refused: Refusals = {}
+        given = await self.parameter_rows(statement, rows)
         converted = await tables.computed(
-            len(rows), lambda: tables.converted_values(rows.values(), parameters, refused)
+            len(rows), lambda: tables.converted_values(given, parameters, refused)
         )
         if refused:
             raise refuse_rows(refused)

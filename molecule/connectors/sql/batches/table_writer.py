@@ -6,9 +6,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import Receipt
+from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
+from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.value_conversion import modifiers
 from molecule.connectors.sql.rows import table_clause
@@ -113,6 +115,11 @@ class TableWriter:
         """Run a statement for each row of parameters."""
         for values in rows.values():
             await self.execute_row(statement, values)
+
+    async def parameter_rows(self, statement: Statement, rows: Rows) -> Sequence[Mapping[str, Any]]:
+        """Return the parameters of each row, for a writer that calls the driver itself."""
+        values = await tables.computed(len(rows), rows.values)
+        return await with_bytes(self.dialect, self.connection, statement, values)
 
     async def execute_row(self, statement: Statement, values: Mapping[str, Any]) -> int:
         """Run a statement once, and return the number of changed rows."""

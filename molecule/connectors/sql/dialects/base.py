@@ -16,10 +16,12 @@ from urllib.parse import unquote, urlsplit
 
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.subqueries import Subquery
+from molecule.connectors.sql.encoded_bytes import marked_row
 from molecule.connectors.support import tls
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import FieldTypes
 from molecule.model.runtime.failure_causes import FailureCause
 
 if TYPE_CHECKING:
@@ -147,6 +149,10 @@ class Dialect(ABC):
 
         If `limit` is given, the statement only reads, and rows beyond the limit are not needed.
         """
+
+    def marked_parameters(self, values: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
+        """Return the parameters of a request, marked where JSON cannot show their types."""
+        return marked_row(values, types)
 
     def result_column(self, name: str, _statement: "Statement", /) -> str:
         """Return the quoted name of the query's column that documents have as the field `name`."""

@@ -19,6 +19,10 @@ POSTGRESQL_TYPES: Final = {
     1016: "bigint[]", 1042: "character", 1043: "character varying", 1082: "date", 1083: "time",
     1114: "timestamp", 1184: "timestamptz", 1186: "interval", 1231: "numeric[]", 1266: "timetz",
     1700: "numeric", 2950: "uuid", 3802: "jsonb",
+    199: "json[]", 1000: "boolean[]", 1001: "bytea[]", 1005: "smallint[]", 1014: "bpchar[]",
+    1015: "character varying[]", 1021: "real[]", 1022: "double precision[]", 1115: "timestamp[]",
+    1182: "date[]", 1183: "time[]", 1185: "timestamptz[]", 1187: "interval[]", 1270: "timetz[]",
+    2951: "uuid[]", 3807: "jsonb[]",
 }  # fmt: skip
 """Built-in types by their OID."""
 _MYSQL: Final = {

@@ -31,6 +31,7 @@ from molecule.connectors.sql.dialects.postgresql.values import (
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
+from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.encoding.row_batches import Rows
@@ -339,7 +340,7 @@ class PostgresqlWriter(TableWriter):
             if column.kind is Kind.TEXT and not types[name].is_json:
                 return Column(column.values, Kind.TEXT)
             to_text = partial(parameter_text, name, type_=types[name])
-            return Column(tables.converted_values(column.values, to_text, refused))
+            return Column(tables.converted_values(json_nulls.cells_of(column), to_text, refused))
 
         given = TableRows(len(rows), rows.columns or {})
         texts = await tables.computed(len(rows), partial(given.converted, convert))

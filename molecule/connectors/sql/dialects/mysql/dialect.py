@@ -22,6 +22,7 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
+from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql import routines, statements
 from molecule.connectors.sql.dialects.mysql.driver import connect
@@ -268,6 +269,7 @@ class Mysql(ServerDialect):
         limit: int | None = None,
     ) -> first_rows.Result:
         """Run a statement. A write fails if the server misreads a parameter."""
+        (values,) = await with_bytes(self, connection, statement, [values])
         converted = statement_values(values, exact_fractions=is_writing(connection))
         return await statements.run_statement(connection, statement, converted, limit)
 

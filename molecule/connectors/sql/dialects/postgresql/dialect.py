@@ -32,6 +32,7 @@ from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import json_nulls
 from molecule.model.errors import StepError
+from molecule.model.field_types import NOT_NULL, FieldTypes
 from molecule.model.settings.outbound_list import Destination
 
 if TYPE_CHECKING:
@@ -276,6 +277,13 @@ class Postgresql(ServerDialect):
     ) -> Mapping[str, PostgresqlType]:
         """Return the type that the server expects for each parameter."""
         return await postgresql_parameters.parameter_types(connection, self._types, statement)
+
+    def marked_parameters(self, values: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
+        """Also mark JSON's `null`, which a parameter of a JSON type keeps."""
+        return {
+            name: json_nulls.JSON_NULL if value is None and types.get(name) in NOT_NULL else value
+            for name, value in super().marked_parameters(values, types).items()
+        }
 
     def can_join_keys(self, statement: Statement, /) -> bool:
         """Return False for a pattern match, which uses an index only if its pattern is constant."""

@@ -16,6 +16,7 @@ from molecule.connectors.sql.encoded_bytes import JsonString, restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import ExactNumber
+from molecule.model.encoding.json_nulls import JSON_NULL
 from molecule.model.runtime.failure_causes import FailureCause
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
@@ -31,6 +32,8 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
     """Return the string form of a value for a type, or raise a data error that names the field."""
     if value is None:
         return None
+    if value is JSON_NULL:
+        return "null" if type_.is_json else None
     if type_.is_json:
         return json_text(name, value)
     if type_.name == "bytea" and isinstance(value, JsonString):

@@ -18,6 +18,7 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
+from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.dialects.value_conversion import (
@@ -186,6 +187,7 @@ class Sqlite(Dialect):
         limit: int | None = None,
     ) -> first_rows.Result:
         """Run a statement with its parameters."""
+        (values,) = await with_bytes(self, connection, statement, [values])
         return await first_rows.execute(connection, statement.render(), parameters(values), limit)
 
     async def call(
@@ -207,7 +209,8 @@ class Sqlite(Dialect):
         """
         if "JSON" in declared and isinstance(value, dict | list):
             return json_text(name, value)
-        value = check_storable(name, restore_bytes(value) if "BLOB" in declared else value)
+        is_binary = "BLOB" in declared or "BINARY" in declared
+        value = check_storable(name, restore_bytes(value) if is_binary else value)
         if isinstance(value, int) and value not in INT64:
             value = str(value)
         if isinstance(value, float) and any(part in declared for part in _TEXT_TYPE_PARTS):
