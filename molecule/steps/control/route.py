@@ -108,7 +108,9 @@ class Route:
                 errors |= {left[index]: error for index, error in holds.errors.items()}
                 results = holds.values
             else:
-                results = [matches(keys[index]) for index in left]
+                remaining = list(map(keys.__getitem__, left))
+                by_key = {key: matches(key) for key in set(remaining)}
+                results = list(map(by_key.__getitem__, remaining))
             for index, result in zip(left, results, strict=True):
                 if result is True:
                     choices[index] = name

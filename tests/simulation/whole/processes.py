@@ -221,11 +221,12 @@ _LOAD = _process(
     + _inside(_put("one"), 4)
     + "  - {id: order, type: sort, by: [{by: n, order: descending}]}\n"
     + _once_step("two", verified=True)
-    + _put("three"),
+    + _put("three")
+    + _once_step("grouped", verified=False),
 )
 """A process whose list is held in batches, in runs with a small `batch_rows`."""
 STEPS: dict[str, tuple[str, ...]] = {
-    LOAD: ("some/one", "two", "three"),
+    LOAD: ("some/one", "two", "three", "grouped"),
     PURE: (),
     READS: (),
     long_loads.NAME: (),
