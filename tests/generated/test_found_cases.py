@@ -26,6 +26,16 @@ CASES = {
           - {id: s03, type: raise, code: 'NO', when: n > 1}
         catch: [{steps: [{id: s04, type: target.put}]}]
     """,
+    "a dedup that fails has claimed the rows before the bad one": """
+      - {id: s01, type: decision, if: id % 2 = 0, then: [{id: s07, type: target.put}],
+         else: [{id: s08, type: map, to: {id: id}}]}
+      - id: s02
+        type: try
+        body: [{id: s03, type: dedup, key: k, scope: a}]
+        catch: [{steps: [{id: s04, type: target.put}]}]
+      - {id: s05, type: dedup, key: k, scope: a, on_error: dead_letter}
+      - {id: s06, type: target.put}
+    """,
     "a duplicate in one path takes no other path": """
       - id: s01
         type: branch

@@ -53,8 +53,6 @@ class ListClaims:
 
     def _claim(self) -> None:
         """Claim the keys, and decide which rows are duplicates."""
-        for start, rows in self._batches():
-            self._partitions.add(self._records(start, rows))
         indexes, keep = range(self._partitions.count), self._source.keep
         # All keys are stored first, so that a concurrent claim finds them.
         parts = [keep(key_sets.encode(self._first_rows(index).items())) for index in indexes]
@@ -72,7 +70,11 @@ class ListClaims:
 
     def outputs(self) -> Iterator[Rows | Document]:
         """Claim the keys, and yield the rows that continue."""
+        failure = self._add_keys()
+        # As in a short list, the rows before one that fails the step have their claims.
         self._claim()
+        if failure is not None:
+            raise failure
         dedup, holders = self._dedup, list(self._holders)
         conflicts = self._conflicts()
         passing = {_CLAIMED}
@@ -115,11 +117,21 @@ class ListClaims:
             yield start, rows
             start += len(rows)
 
-    def _records(self, start: int, rows: Rows) -> Iterator[Record]:
-        keys, errors = keys_and_errors(self._dedup.key, rows, self._source.context(rows).names)
-        reject_rows(self._source, rows, errors)
-        for at in errors:
-            self._verdicts[start + at] = _REJECTED
+    def _add_keys(self) -> StepError | None:
+        """Collect the keys up to the first row that fails the step, and return that row's error."""
+        for start, rows in self._batches():
+            keys, errors = keys_and_errors(self._dedup.key, rows, self._source.context(rows).names)
+            for at in errors:
+                self._verdicts[start + at] = _REJECTED
+            try:
+                reject_rows(self._source, rows, errors)
+            except StepError as error:
+                self._partitions.add(islice(self._records(start, rows, keys), min(errors)))
+                return error
+            self._partitions.add(self._records(start, rows, keys))
+        return None
+
+    def _records(self, start: int, rows: Rows, keys: Sequence[str]) -> Iterator[Record]:
         claim_key = partial(key_sets.claim_key, self._cluster.environment, self._dedup.scope)
         for at, (key, name) in enumerate(zip(keys, rows.document_ids(), strict=True), start):
             if self._verdicts[at] == _CLAIMED:
