@@ -54,3 +54,15 @@ ROWS = [
 def test_case_agrees_with_the_model(name):
     difference = check(Case(0, yaml.safe_load(CASES[name]), ROWS))
     assert difference is None, str(difference)
+
+
+def test_a_trace_follows_pieces_that_are_grouped_in_several_batches():
+    steps = """
+      - {id: s01, type: split, path: $list(lines), when: id % 2 = 0}
+      - {id: s02, type: aggregate, by: {k: k}, count: n, min: {id: id}}
+      - {id: s03, type: target.upsert, body: id, when: id % 5 != 1}
+    """
+    lines = [{"id": 2, "k": "e"}, {"id": 3, "k": "e"}, {"id": 4, "k": "a"}]
+    rows = [{"id": 1, "k": "a"}, {"id": 2, "k": "e", "lines": lines}]
+    difference = check(Case(28837, yaml.safe_load(steps), rows))
+    assert difference is None, str(difference)

@@ -64,6 +64,7 @@ class _Follower:
         self._name = carrier.name
         self._latest: dict[tuple[Kind, str], Event] = {}
         self._diverted: dict[str, set[str]] = {}
+        self._own_groups: dict[frozenset[str], list[tuple[int, Sequence[int]]]] = {}
         self._opaque: set[str] = set()
         """The steps after which the record can only be recognised by its key."""
         self._ended_at: set[str] = set()
@@ -179,11 +180,9 @@ class _Follower:
         elif kind is Kind.COMBINED and entry.into is None:
             self._opaque.add(heading.step)
             self._ended_at.add(heading.step)
-        elif entry.into is not None and not (
-            is_piece and descends(entry.into.parent, carrier.name)
-        ):
-            via = frozenset((*heading.via, heading.step))
-            self._carriers += (_Carrier(entry.into[index], via, (at, index)) for index in indexes)
+        elif entry.into is not None:
+            is_own = is_piece and descends(entry.into.parent, carrier.name)
+            self._follow_groups(at, indexes, is_own=is_own)
         if kind in (Kind.REDRIVEN, Kind.DELIVERED):
             for unresolved in (
                 failed if kind is Kind.DELIVERED else [one.unresolved for one in events]
@@ -214,10 +213,25 @@ class _Follower:
         if kind in ERRORS:
             last.unresolved.update(names)
 
+    def _follow_groups(self, at: int, indexes: Sequence[int], *, is_own: bool) -> None:
+        """Add a carrier for the group of each member of an entry.
+
+        Groups with an id below the record's own need none, unless the step makes other groups too.
+        """
+        heading = self._journal[at][1].heading
+        via = frozenset((*heading.via, heading.step))
+        self._own_groups.setdefault(via, []).append((at, indexes))
+        if is_own and not any(one.combined_at and one.via == via for one in self._carriers):
+            return
+        for position, members in self._own_groups.pop(via):
+            if (into := self._journal[position][1].into) is not None:
+                self._carriers += (_Carrier(into[one], via, (position, one)) for one in members)
+
     def _start_again(self) -> None:
         """Mark all errors as taken up again, because the record was read once more."""
         self._latest.clear()
         self._diverted.clear()
+        self._own_groups.clear()
         self._ended_at.clear()
         for event in self.journey.events:
             event.unresolved.clear()
