@@ -16,6 +16,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 from urllib.parse import urlsplit
 
+from molecule.call_timeouts import CallTimeout
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ReportSent
 from molecule.component.registry import connector
@@ -377,7 +378,7 @@ class Http:
         may_renew: bool = False,
     ) -> _Received:
         import aiohttp
-        from yarl import URL
+        import yarl
 
         if self._session is None:
             raise StepError("the connection is not open", error_class=ErrorClass.TRANSIENT_DEFINITE)
@@ -394,14 +395,13 @@ class Http:
             raise StepError(message, error_class=ErrorClass.DATA)
         data, length = _upload(body["content"], call)
         try:
-            url = URL(body.get("foreign_url") or self.base_url + body["path"], encoded=True)
+            url = yarl.URL(body.get("foreign_url") or self.base_url + body["path"], encoded=True)
             credential_headers = (
                 {"Authorization": f"Bearer {token}"} if token else self._sign(body, url.raw_path_qs)
             )
             headers = _with_call_headers(body["headers"], call) | length | credential_headers
-            deadline = min(call.deadline, asyncio.get_running_loop().time() + call.timeout_s)
             async with (
-                asyncio.timeout_at(deadline),
+                CallTimeout(call.timeout_s, call.deadline),
                 await self._request(
                     self._session, body, url, state, headers=headers, data=data
                 ) as response,

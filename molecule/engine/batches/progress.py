@@ -50,7 +50,7 @@ def count_read(run: Run, frame: Effects, values: tuple[Any, ...]) -> None:
     """Count an operation's result if it is a long list, or the rows of the files it wrote."""
     if run.load is not None and run.load.combined and _has_written_all(frame):
         run.load.written, run.load.combined = run.load.written + run.load.combined, 0
-    if any(type(value) is Batch for value in values):
+    if Batch in map(type, values):
         count = count_values(values)
         of(run).read += 0 if frame.node.spec.inside else count
         _record(run, frame.node, count, count, frame.started_at_ms)

@@ -56,6 +56,8 @@ class Committer:
     def __init__(self) -> None:
         self._number = 0
         self._stored: set[Digest] = set()
+        self._ungrouped_bytes = 0
+        """The size of the last intent group's checkpoint, without the group's later requests."""
         self.is_finished = False
 
     def flush(self, run: Run) -> None:
@@ -106,6 +108,9 @@ class Committer:
         intending = [frame for frame in run.waiting if frame.needs_intent]
         intents = tuple(one for frame in intending for one in self._intents(run, frame))
         checkpoint = self._checkpoint(run)
+        if run.intent_group is not None:
+            grouped = (len(block.content) for _, block in run.intent_group.frame.intended.values())
+            self._ungrouped_bytes = len(checkpoint.position) - sum(grouped)
         updates, run.unsent = run.unsent, UnsentUpdates()
         run.instructions.append(
             Commit(
@@ -131,8 +136,10 @@ class Committer:
         node, document = frame.node, frame.sequence.documents[frame.next].id
         planned = [(frame.key, document, request, effect_codec.request_block(frame))]
         # A checkpoint that does not fit in the log entry costs a second round of disk writes.
-        room_bytes = run.limits.payload_inline_bytes_max * 3 // 4
-        for key, document, later in intent_groups.start(run, frame):
+        inline_bytes = run.limits.payload_inline_bytes_max
+        room_bytes = max(inline_bytes * 31 // 32 - self._ungrouped_bytes, inline_bytes // 2)
+        is_small = len(effect_codec.request_block(frame).content) < room_bytes
+        for key, document, later in intent_groups.start(run, frame) if is_small else ():
             content = effect_codec.encode_request(later)
             room_bytes -= len(content)
             if room_bytes < 0:

@@ -226,7 +226,9 @@ def key_scope(run: Run, node: StepNode) -> str:
 
 def key_suffix(run: Run, sequence: Sequence) -> str:
     """Return the end of the generated effect keys, which tells iterations and reads apart."""
-    suffix = "".join(f"~{number}" for number in iterations_at(run, sequence))
+    suffix = ""
+    if sequence.parent is not None or run.parent_context.rounds:
+        suffix = "".join(f"~{number}" for number in iterations_at(run, sequence))
     causes = run.process.definition.rereads.renewed.get(sequence.steps[sequence.index].path)
     if not causes or run.key_renewal is None:
         return suffix

@@ -2,7 +2,7 @@
 
 The requests are still sent one at a time and in order, each with its own intent and effect key. A
 crash leaves the whole group in doubt, so groups are used only far into a long list, and hold only
-the requests of a few milliseconds.
+the requests of a fraction of a second.
 
 Invariant: a group ends at the next commit or at its first failure, and its unused intents are then
 reported as not sent. The requests that happened are therefore the first ones of the group.
@@ -19,7 +19,7 @@ from molecule.engine.state.frames import Effects, IntentGroup, Paths, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.naming.ids import DocumentId, EffectKey
 
-_DURATION_MS_MAX: Final = 25
+_DURATION_MS_MAX: Final = 50
 """The time in which a group should be sent. A longer group would save little of the total time."""
 
 

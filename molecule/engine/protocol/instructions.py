@@ -162,7 +162,7 @@ class PlannedIntent:
     verifiable: bool
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Confirmed:
     """An effect's outcome: `sent`, `verified_done`, `verified_not_done` or `failed_definitely`."""
 

@@ -47,15 +47,14 @@ class Totals(Protocol):
 
 def merge(*records: Iterable[Totals]) -> tuple[SentTo, ...]:
     """Add up records, and return one entry per destination in order of first use."""
-    merged: dict[tuple[str, int], SentTo] = {}
+    merged: dict[tuple[str, int], tuple[int, int]] = {}
     for entry in chain(*records):
         key = (entry.host[:_HOST_LENGTH_MAX], entry.port)
         if key not in merged and len(merged) >= DESTINATIONS_MAX:
             key = (OTHER, 0)
-        _, _, requests, sent_bytes = merged.get(key) or (*key, 0, 0)
-        merged[key] = SentTo(
-            *key,
-            min(requests + max(entry.requests, 0), _COUNT_MAX),
-            min(sent_bytes + max(entry.sent_bytes, 0), _COUNT_MAX),
-        )
-    return tuple(merged.values())
+        requests, sent_bytes = merged.get(key, (0, 0))
+        merged[key] = requests + max(entry.requests, 0), sent_bytes + max(entry.sent_bytes, 0)
+    return tuple(
+        SentTo(*key, min(requests, _COUNT_MAX), min(sent_bytes, _COUNT_MAX))
+        for key, (requests, sent_bytes) in merged.items()
+    )

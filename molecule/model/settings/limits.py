@@ -410,7 +410,7 @@ class Limits(Settings):
     """
     intents_per_commit_max: int = 32
     """Consecutive `once` requests of a long list whose intents may share a commit, if the target
-    responds within a few milliseconds. A crash leaves all of them in doubt.
+    responds within about 25 ms. A crash leaves all of them in doubt.
     """
     effects_per_checkpoint_max: int = 500
     """Requests that a step sends between two checkpoints."""

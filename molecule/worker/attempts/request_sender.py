@@ -134,13 +134,7 @@ class RequestSender:
         if len(item.step.connections) > 1:
             # One partner's limits, outage or wrong password must not hold back the others.
             item = replace(item, step=item.step.narrowed_to(item.request))
-        gates = [item.step.guard, opened.gate(item.step.connection)]
-        slot_checks = [(self._slots.send_through, gate) for gate in gates if gate.at_once]
-        # At most one gate has a rate limit. Its permit is short-lived, so it is acquired last.
-        gates.sort(key=lambda gate: gate.has_rate)
-        gate_checks = [
-            (self._gates.send_through, gate) for gate in gates if self._gates.is_gated(gate)
-        ]
+        checks, has_limit = self._admission_checks(item, opened)
         acquired = None
         try:
             if (
@@ -149,9 +143,8 @@ class RequestSender:
                 and not await self._assignment.reach_standby()
             ):
                 return RequestHeld(item.call, self._now_ms(), WaitReason.STANDBY)
-            checks: list[tuple[AdmissionCheck, GatePolicy]] = [*slot_checks, *gate_checks]
             pool = opened.pool(item.step.connection)
-            if pool is not None and (slot_checks or gates[-1].has_rate):
+            if pool is not None and has_limit:
                 # These limits must see every request, so that the excess releases its worker slots.
                 checks.append((partial(self._send_through_pool, pool), NO_GATE))
             elif pool is not None:
@@ -171,6 +164,21 @@ class RequestSender:
                 acquired.release()
             # Remove the entry, because a large file has more records than would fit in memory.
             self._covered_until_us.pop(item.effect_key, None)
+
+    def _admission_checks(
+        self, item: PerformRequest, opened: OpenedProcess
+    ) -> tuple[list[tuple[AdmissionCheck, GatePolicy]], bool]:
+        """Return a request's checks in order, and whether any limits its concurrency or rate."""
+        gates = [item.step.guard, opened.gate(item.step.connection)]
+        checks: list[tuple[AdmissionCheck, GatePolicy]] = [
+            (self._slots.send_through, gate) for gate in gates if gate.at_once
+        ]
+        # At most one gate has a rate limit. Its permit is short-lived, so it is acquired last.
+        if gates[0].has_rate:
+            gates.reverse()
+        has_limit = bool(checks) or gates[-1].has_rate
+        checks += [(self._gates.send_through, gate) for gate in filter(self._gates.is_gated, gates)]
+        return checks, has_limit
 
     async def _send_through_pool(
         self,

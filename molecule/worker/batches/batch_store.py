@@ -89,8 +89,12 @@ class BatchStore:
     def load(self, document: Document) -> Rows:
         """Return the rows of a batch, which is fetched if an earlier owner stored it."""
         key, rows = self._decode(document)
-        self._last = (key, rows) if document.value.count < rows.count else None
-        return row_codec.selected(rows, document.value)
+        batch: Batch = document.value
+        if batch.start + batch.count < rows.count:
+            self._last = key, rows
+        elif (last := self._last) and last[1] is rows:
+            self._last = None
+        return row_codec.selected(rows, batch)
 
     def load_ahead(self, document: Document) -> None:
         """Decompress a batch for the next `load`."""

@@ -6,9 +6,9 @@ Invariant: reports are batched, never sent per request.
 """
 
 import time
-from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Final
 
 import structlog
@@ -58,6 +58,18 @@ def _discard(_message: w.FromWorker) -> None:
     """Discard a report; used when executions run without a node."""
 
 
+class _InFlight:
+    """Counts the blocks that are inside it."""
+
+    count = 0
+
+    def __enter__(self) -> None:
+        self.count += 1
+
+    def __exit__(self, *_error: object) -> None:
+        self.count -= 1
+
+
 class WorkerMetrics:
     """The metrics and spans of one worker process."""
 
@@ -77,7 +89,7 @@ class WorkerMetrics:
         self._now_s = now_s
         self._reported_at_s = float("-inf")
         self._reached: dict[Labels, float] = {}
-        self._in_flight: Counter[tuple[str, str]] = Counter()
+        self._in_flight: defaultdict[tuple[str, str], _InFlight] = defaultdict(_InFlight)
         self.tally = MetricBuffer()
         self._spans = spans
 
@@ -112,20 +124,15 @@ class WorkerMetrics:
         if (previous > 0) is not is_reached or at_s - abs(previous) >= _REACHABILITY_REFRESH_S:
             self._reached[name] = at_s if is_reached else -at_s
 
-    @contextmanager
-    def in_flight(self, environment: str, connection: str) -> Iterator[None]:
+    def in_flight(self, environment: str, connection: str) -> AbstractContextManager[None]:
         """Count a request as using its connection's pool for the duration of the block."""
-        self._in_flight[environment, connection] += 1
-        try:
-            yield
-        finally:
-            self._in_flight[environment, connection] -= 1
+        return self._in_flight[environment, connection]
 
     def sample_clients(self, packages: ProcessCache) -> None:
         """Sample the pool usage and credential expiry of the open clients."""
         pools: dict[Labels, float] = {}
         for name, size in packages.pools().items():
-            used = min(size, self._in_flight[name])
+            used = min(size, self._in_flight[name].count)
             pools[*name, "used"], pools[*name, "free"] = used, size - used
         self.tally.set_gauge(worker_metric_definitions.POOL, pools)
         self.tally.set_gauge(worker_metric_definitions.CREDENTIAL_EXPIRY, packages.expiries())

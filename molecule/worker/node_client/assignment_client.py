@@ -462,15 +462,12 @@ class AssignmentClient:
         """
         if not confirmed:
             return []
-        body = c.ConfirmEffects(
-            execution=self._execution,
-            token=self._token,
-            confirmations=[
-                c.Confirmation(effect_key=one.effect_key, how=one.how) for one in confirmed
-            ],
-            sequence=sequence,
-        )
-        return [c.Command(version=1, confirm_effects=body)]
+        command = c.Command(version=1)
+        body = command.confirm_effects
+        body.execution, body.token, body.sequence = self._execution, self._token, sequence
+        for one in confirmed:
+            body.confirmations.add(effect_key=one.effect_key, how=one.how)
+        return [command]
 
     def _intents(self, planned: Sequence[PlannedIntent], sequence: int) -> list[c.Command]:
         if not planned:
@@ -478,8 +475,12 @@ class AssignmentClient:
         longest = self._limits.entry_bytes_max // _SHARE_OF_TARGETS // len(planned)
         distinct = {intent.target for intent in planned}
         targets = {target: _truncate(self.sanitize(target), longest) for target in distinct}
-        intents = [
-            c.Intent(
+        command = c.Command(version=1)
+        body = command.record_intents
+        # The sequence number keeps a delayed copy of this command from reopening a finished effect.
+        body.execution, body.token, body.sequence = self._execution, self._token, sequence
+        for intent in planned:
+            body.intents.add(
                 effect_key=intent.effect_key,
                 step=intent.step,
                 document=intent.document,
@@ -489,17 +490,7 @@ class AssignmentClient:
                 request=_reference(intent.request) if intent.request else None,
                 verifiable=intent.verifiable,
             )
-            for intent in planned
-        ]
-        body = c.RecordIntents(
-            execution=self._execution,
-            token=self._token,
-            intents=intents,
-            # The sequence number keeps a delayed copy of this command from reopening a finished
-            # effect.
-            sequence=sequence,
-        )
-        return [c.Command(version=1, record_intents=body)]
+        return [command]
 
     async def _dead_letters(self, failed: Sequence[FailedDocument]) -> list[c.DeadLetter]:
         """Encode dead letters, inline only while their total size leaves room in the log entry."""

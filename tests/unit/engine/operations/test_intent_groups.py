@@ -74,7 +74,7 @@ def test_only_a_long_list_shares_commits(count, largest):
     assert (max(run.groups), sum(run.groups)) == (largest, count)
 
 
-@pytest.mark.parametrize(("latency_ms", "largest"), [(5, 5), (13, 1), (200, 1)])
+@pytest.mark.parametrize(("latency_ms", "largest"), [(10, 5), (26, 1), (200, 1)])
 def test_a_slower_target_gets_smaller_groups(latency_ms, largest):
     run = Sending()
     run.latency_ms = latency_ms
