@@ -118,9 +118,11 @@ def test_a_routines_request_has_the_types_that_a_checkpoint_needs(given):
         ("UPDATE t SET `the photo` = COALESCE(:a, `the photo`) WHERE :b = t.id", "ab"),
         ("SELECT 'id = :a' FROM t WHERE TO_BASE64(id) = :a OR id NOT IN (:b, :c)", "bc"),
         ("UPDATE t SET note = :a WHERE id = :a", ""),
+        ("INSERT INTO [t] ([note], [the photo]) VALUES (:a, :b)", "b"),
+        ("MERGE t USING u ON id = :a WHEN NOT MATCHED THEN INSERT (t.id) VALUES (:b)", "ab"),
     ],
 )
 def test_the_placeholders_of_binary_columns_are_recognized(sql, expected):
-    tables = {"t": {"id": "binary(16)", "note": "text", "the photo": "longblob"}}
+    tables = {"t": {"id": True, "note": False, "the photo": True}}
     statement = Statement.of("SELECT 1").rewritten(sql)
     assert binary_placeholders(statement.without_literals(), tables) == set(expected)

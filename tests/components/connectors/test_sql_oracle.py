@@ -275,3 +275,29 @@ async def test_a_table_is_created_although_another_writer_is_first(monkeypatch) 
 def _told(code: int, name: str) -> Any:
     """As the driver tells it."""
     return type("Told", (), {"code": code, "full_code": name, "__str__": lambda self: name})()
+
+
+@pytest.mark.parametrize(
+    ("kind", "expected"),
+    [
+        ("RAW", b"\x00\xff"),
+        ("BLOB", b"\x00\xff"),
+        ("BINARY_FLOAT", "AP8="),
+        ("TIMESTAMP(6)", "AP8="),
+    ],
+)
+async def test_only_a_binary_column_receives_a_parameters_bytes(monkeypatch, kind, expected):
+    def with_photo(statement, values):
+        columns = [{"NAME": "photo", "KIND": kind, "SCALE": None}]
+        return columns if "all_tab_columns" in statement else answers(statement, values)
+
+    client, database = await a_database(monkeypatch, with_photo)
+    update = """
+        type: sql.execute
+        connection: c
+        statement: UPDATE late SET photo = :photo
+        parameters: {photo: photo}
+    """
+    await performed(client, update, {"photo": b"\x00\xff"})
+    await client.close()
+    assert list(database.values[-1].values()) == [expected]

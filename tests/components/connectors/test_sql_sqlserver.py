@@ -210,3 +210,29 @@ def test_an_authority_of_its_own_is_refused_openly() -> None:
 def test_words_are_those_outside_of_texts() -> None:
     result = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
     assert keyword_checks.keywords(result) == ["SELECT", "FROM", "T"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "expected"),
+    [
+        ("varbinary(16)", b"\x00\xff"),
+        ("timestamp", b"\x00\xff"),
+        ("nvarchar", "AP8="),
+        ("datetime2(7)", "AP8="),
+    ],
+)
+async def test_only_a_binary_column_receives_a_parameters_bytes(monkeypatch, kind, expected):
+    def with_photo(statement, values):
+        columns = [{"name": "photo", "kind": kind}]
+        return columns if "sys.columns" in statement else answers(statement, values)
+
+    client, database = await a_database(monkeypatch, with_photo)
+    update = """
+        type: sql.execute
+        connection: c
+        statement: UPDATE [dbo].[late] SET [photo] = :photo
+        parameters: {photo: photo}
+    """
+    await performed(client, update, {"photo": b"\x00\xff"})
+    await client.close()
+    assert list(database.values[-1].values()) == [expected]

@@ -150,6 +150,10 @@ class Dialect(ABC):
         If `limit` is given, the statement only reads, and rows beyond the limit are not needed.
         """
 
+    def is_binary_type(self, declared: str, /) -> bool:
+        """Return whether a type from `read_columns` stores bytes."""
+        return declared.partition("(")[0].strip().lower().endswith(("blob", "binary"))
+
     def marked_parameters(self, values: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
         """Return the parameters of a request, marked where JSON cannot show their types."""
         return marked_row(values, types)

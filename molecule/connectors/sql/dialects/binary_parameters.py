@@ -15,10 +15,11 @@ from molecule.model.effect import ErrorClass
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
-_NAME: Final = r'(?:\w+|`[^`]+`|"[^"]+")'
+_NAME: Final = r'(?:\w+|`[^`]+`|"[^"]+"|\[[^][]+\])'
 _QUALIFIED: Final = rf"{_NAME}(?:\.{_NAME})?"
 _TABLE: Final = re.compile(
-    rf"\b(?:FROM|JOIN|INTO|UPDATE(?:\s+IGNORE|\s+OR\s+\w+)?)\s+({_QUALIFIED})", re.IGNORECASE
+    rf"\b(?:FROM|JOIN|INTO|MERGE(?:\s+INTO)?|UPDATE(?:\s+IGNORE|\s+OR\s+\w+)?)\s+({_QUALIFIED})",
+    re.IGNORECASE,
 )
 _OPERATOR: Final = r"\s*[<>=!]+\s*"
 _AFTER_COLUMN: Final = re.compile(
@@ -28,12 +29,13 @@ _AFTER_COLUMN: Final = re.compile(
 )
 _BEFORE_COLUMN: Final = re.compile(rf":(\w+){_OPERATOR}(?:{_NAME}\.)*({_NAME})")
 _INSERT: Final = re.compile(
-    rf"\bINTO\s+({_QUALIFIED})\s*(?:\(((?:\s*{_NAME}\s*,?)++)\)\s*)?(?:VALUES?\s*\(|SELECT\b)",
+    rf"\b(?:INTO\s+({_QUALIFIED})|THEN\s+INSERT)\s*"
+    rf"(?:\(((?:\s*{_QUALIFIED}\s*,?)++)\)\s*)?(?:VALUES?\s*\(|SELECT\b)",
     re.IGNORECASE,
 )
 _LIST_TOKEN: Final = re.compile(rf":?{_NAME}|\S")
-_BINARY_TYPE: Final = re.compile(r"\w*(?:blob|binary)", re.IGNORECASE)
-_Tables = Mapping[str, Mapping[str, Any]]
+_Tables = Mapping[str, Mapping[str, bool]]
+"""Whether each column of each table is binary."""
 
 
 async def with_bytes(
@@ -57,9 +59,9 @@ def binary_placeholders(sql: str, tables: _Tables) -> set[str]:
     uses: dict[str, set[bool]] = {}
     for placeholder, column in (*_compared(sql), *_inserted(sql, tables)):
         uses.setdefault(placeholder, set()).update(
-            _BINARY_TYPE.match(declared) is not None
+            is_binary
             for columns in tables.values()
-            for name, declared in columns.items()
+            for name, is_binary in columns.items()
             if name.lower() == _unquoted(column).lower()
         )
     return {placeholder for placeholder, are_binary in uses.items() if are_binary == {True}}
@@ -76,7 +78,8 @@ def _inserted(sql: str, tables: _Tables) -> Iterator[tuple[str, str]]:
     """Yield each placeholder that is an inserted value, with its column."""
     if (insert := _INSERT.search(sql)) is None:
         return
-    columns = re.findall(_NAME, insert[2] or "") or list(tables.get(_unquoted(insert[1]), ()))
+    listed = re.findall(rf"(?:{_NAME}\.)?({_NAME})", insert[2] or "")
+    columns = listed or list(tables.get(_unquoted(insert[1] or ""), ()))
     depth = position = 0
     for word in _LIST_TOKEN.findall(sql, insert.end()):
         if word in ("(", ")"):
@@ -91,16 +94,17 @@ def _inserted(sql: str, tables: _Tables) -> Iterator[tuple[str, str]]:
 
 async def _columns(
     dialect: Dialect, connection: "AsyncConnection", table: str
-) -> Mapping[str, Any]:
+) -> Mapping[str, bool]:
     from sqlalchemy import exc
 
     try:
-        return await dialect.read_columns(connection, table)
+        columns = await dialect.read_columns(connection, table)
     except exc.DBAPIError as error:
         if dialect.classify_error(error, committing=False).error_class is not ErrorClass.PERMANENT:
             raise
         return {}  # The name is not a table, as in `EXTRACT(YEAR FROM orders.day)`.
+    return {name: dialect.is_binary_type(str(declared)) for name, declared in columns.items()}
 
 
 def _unquoted(name: str) -> str:
-    return name.replace("`", "").replace('"', "")
+    return re.sub(r'[]["`]', "", name)

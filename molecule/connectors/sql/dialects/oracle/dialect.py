@@ -64,6 +64,7 @@ class Oracle(ServerDialect):
 
     call = staticmethod(routines.call)
     value = staticmethod(column_value)
+    is_binary_type = staticmethod(oracle_values.is_binary_type)
     time_parameter = staticmethod(shortest_utc)
     document_value = staticmethod(oracle_values.document_value)
     watermark_text = staticmethod(oracle_values.watermark_text)

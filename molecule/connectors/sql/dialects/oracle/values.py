@@ -34,6 +34,11 @@ _DAYS_AND_TIME: Final = re.compile(
 )
 
 
+def is_binary_type(declared: str) -> bool:
+    """Return whether a lower-case column type stores bytes."""
+    return declared.partition("(")[0] in _COLUMN_TYPES.binaries
+
+
 def column_value(name: str, value: Any, declared: str) -> Any:
     """Convert a value for a column type from `read_columns`, or raise a data error."""
     if declared in _COLUMN_TYPES.floats and value in _NOT_FINITE:

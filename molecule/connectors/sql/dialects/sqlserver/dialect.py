@@ -80,6 +80,7 @@ class SqlServer(ServerDialect):
 
     call = staticmethod(routines.call)
     value = staticmethod(column_value)
+    is_binary_type = staticmethod(sqlserver_values.is_binary_type)
     time_parameter = staticmethod(shortest_utc)
     watermark_text = staticmethod(sqlserver_values.watermark_text)
     is_read_only_error = staticmethod(sqlserver_errors.is_read_only)

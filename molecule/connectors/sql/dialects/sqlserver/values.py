@@ -37,6 +37,11 @@ _COLUMN_TYPES: Final = ColumnTypes(
 _SIZED_TYPES: Final = ("char", "varchar", "nchar", "nvarchar", "binary", "varbinary")
 
 
+def is_binary_type(declared: str) -> bool:
+    """Return whether a lower-case column type stores bytes."""
+    return declared.partition("(")[0] in _COLUMN_TYPES.binaries
+
+
 def column_value(name: str, value: Any, declared: str) -> Any:
     """Convert a value for the lower-case column type `declared`, or raise a data error."""
     converted = value_conversion.column_value(name, value, declared, _COLUMN_TYPES)
