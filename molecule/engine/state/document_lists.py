@@ -86,8 +86,9 @@ def _encode_blocks(documents: Sequence[Document]) -> list[Block]:
     content = payload.encode_documents(documents, in_order=True)
     if len(content) <= INLINE_BYTES_MAX:
         return [Block(content, None, documents)]
-    if len(content) <= BLOCK_BYTES_MAX:
+    if len(content) <= BLOCK_BYTES_MAX or len(documents) == 1:
         return [Block(content, reference_of(content), documents)]
+    del content  # It is large, and the documents are about to be encoded again.
     blocks: list[Block] = []
     parts: list[bytes] = []
     begin = size = 0
