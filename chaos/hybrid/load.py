@@ -75,6 +75,7 @@ class Load:
         self._rng = random.Random(seed)
         self._numbers = itertools.count(1)
         self._idle_site = ""
+        self._deploying = asyncio.Lock()
         self.stopping = asyncio.Event()
 
     def clients(self) -> Iterator[Coroutine[Any, Any, None]]:
@@ -121,11 +122,16 @@ class Load:
         await self.request(HUB, "PUT", path, json={"sites": list(self._members)})
 
     async def deploy(self) -> None:
-        """Deploy new versions at the hub."""
-        self._evidence.deployments += 1
-        body = {"files": _repository(self._target_url, self._evidence.deployments)}
-        query = {"environment": ENVIRONMENT}
-        await self.request(HUB, "POST", "/api/v1/apply", json=body, params=query)
+        """Deploy new versions at the hub, after any deployment in progress.
+
+        The checker expects the highest number to be active, but concurrent deployments may commit
+        in either order. Their log indexes do not reveal it, because they can share an entry.
+        """
+        async with self._deploying:
+            self._evidence.deployments += 1
+            body = {"files": _repository(self._target_url, self._evidence.deployments)}
+            query = {"environment": ENVIRONMENT}
+            await self.request(HUB, "POST", "/api/v1/apply", json=body, params=query)
 
     async def submit_local(self, cluster: str) -> str:
         """Submit work that needs no link, and return its name."""

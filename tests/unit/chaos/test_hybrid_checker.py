@@ -1,10 +1,13 @@
 """The checker of hybrid runs passes valid evidence, and reports each violation planted in it."""
 
+import asyncio
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from chaos.checks.hybrid import Accepted, AgeSample, Effect, Evidence, Injection, gaps, violations
+from chaos.hybrid.load import Load
 
 HOUR_MS = 3_600_000
 SAMPLE = AgeSample("east", 28_000, 28_100, 9_000, ((18_000, 10_050),), (12_000,))
@@ -87,3 +90,18 @@ def test_a_run_that_shows_too_little_is_inconclusive(evidence):
         "no age was sampled during reset at east",
         "kill_hub_leader at hub had no observed effect",
     ]
+
+
+async def test_overlapping_deployments_commit_in_the_order_that_the_checker_expects():
+    committed, delays_s = [], iter([0.01, 0])
+
+    class SlowFirstApply(Load):
+        async def request(self, *_, json, params):
+            await asyncio.sleep(next(delays_s))
+            committed.append(json["files"]["processes/local.yaml"])
+
+    hybrid, evidence = SimpleNamespace(hub=None, sites={}), Evidence(0)
+    load = SlowFirstApply(hybrid, evidence, target_url="", skews_ms={}, seed=1)
+    await asyncio.gather(load.deploy(), load.deploy())
+    assert evidence.deployments == 2
+    assert "effect_2" in committed[-1]
