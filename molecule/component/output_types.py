@@ -18,7 +18,8 @@ from molecule.model.type_inheritance import TypeSource, has_types
 
 def with_types(document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
     """Return what a step emitted for one document, with inherited types."""
-    if not has_types(document.value, document.types):
+    is_unchanged = all(emit.document.value is document.value for emit in emits)
+    if not document.types and (is_unchanged or not has_types(document.value, NO_TYPES)):
         return emits
     source = TypeSource(document.value, document.types)
     return tuple(_inheriting(emit, source, document.types) for emit in emits)

@@ -17,7 +17,7 @@ from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine
-from molecule.expression.field_usage import field_usage
+from molecule.expression.field_usage import TYPED_VARIABLE, field_usage
 from molecule.expression.json_text import to_text
 from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
@@ -181,9 +181,12 @@ class Expressions:
     """The Python form of `together`, or None."""
     has_lists: bool = field(init=False)
     """True if any name ends in `[]`."""
+    reads_typed_variables: bool = field(init=False)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "has_lists", any(name.endswith("[]") for name in self.items))
+        is_read = any(TYPED_VARIABLE.search(item.source) for item in self.items.values())
+        object.__setattr__(self, "reads_typed_variables", is_read)
 
     @property
     def required_fields(self) -> tuple[str, ...]:

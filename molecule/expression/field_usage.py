@@ -1,6 +1,7 @@
 """Find the fields that an expression reads, and those whose values it may return unchanged."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import Final, NamedTuple
 
@@ -19,6 +20,10 @@ _COMPUTING: Final = frozenset(
     }
 )  # fmt: skip
 """Operations whose result is a new value, even if it happens to equal an operand."""
+_TYPED_ROOTS: Final = ("parent", "properties")
+TYPED_VARIABLE: Final = re.compile(rf"\$({'|'.join(_TYPED_ROOTS)})\b(?:\.(\w+))?")
+"""Matches a variable whose fields can have types, and the field that follows it."""
+_Fields = frozenset[str] | None
 
 
 class FieldUsage(NamedTuple):
@@ -32,16 +37,23 @@ class FieldUsage(NamedTuple):
     """The path that is the whole expression, such as `customer.born` or `$parent.id`."""
     alternatives: tuple[object, ...] = ()
     """The literals and the computing operations that it may return instead of a field."""
+    variables: tuple[tuple[str, _Fields], ...] = ()
+    """The equivalent of `returned` for `$parent` and `$properties`, if it may return their data."""
+    parts: tuple[tuple[str, "FieldUsage"], ...] = ()
+    """The usage of each field, if the expression is an object constructor."""
 
 
 @lru_cache(maxsize=4096)
 def field_usage(source: str) -> FieldUsage:
-    """Analyze a valid expression. Nothing is known about one outside the compiled subset."""
+    """Analyze a valid expression. Little is known about one outside the compiled subset."""
     try:
-        tree = syntax.parse(source)
-        nodes = list(syntax.walk(tree))
+        return _usage(syntax.parse(source))
     except Unsupported:
-        return FieldUsage()
+        return FieldUsage(variables=_by_variable(TYPED_VARIABLE.findall(source)))
+
+
+def _usage(tree: Node) -> FieldUsage:
+    nodes = list(syntax.walk(tree))
     tested = {
         name
         for node in nodes
@@ -52,12 +64,23 @@ def field_usage(source: str) -> FieldUsage:
     read = dict.fromkeys(name for name in map(_field, nodes) if name and name not in tested)
     # A property may hold a copy of any field.
     returned = {_field(path) for path in _returned(tree) if path.root in (DOCUMENT, "properties")}
+    parts = zip(tree.keys, tree.operands, strict=True) if isinstance(tree, Object) else ()
     return FieldUsage(
         tuple(read),
         None if "" in returned else frozenset(returned),
         tree if isinstance(tree, Path) else None,
         tuple(_alternatives(tree)),
+        _by_variable((path.root, _field(Path(DOCUMENT, path.steps))) for path in _returned(tree)),
+        tuple((key, _usage(operand)) for key, operand in parts),
     )
+
+
+def _by_variable(uses: Iterable[tuple[str, str]]) -> tuple[tuple[str, _Fields], ...]:
+    fields: dict[str, set[str]] = {}
+    for root, name in uses:
+        if root in _TYPED_ROOTS:
+            fields.setdefault(root, set()).add(name)
+    return tuple((root, None if "" in own else frozenset(own)) for root, own in fields.items())
 
 
 def _field(node: Node) -> str:

@@ -1,10 +1,11 @@
 """The variables that expressions can read besides the document. They never hold secrets."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.expression.state.shared_state import SharedState
+from molecule.model.document import TYPES_PROPERTY
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -63,6 +64,8 @@ class Names:
     shared: SharedState | None = None
     parent_types: Mapping[str, str] | None = None
     """The field types of `parent`, which expressions do not see."""
+    type_sources: dict[Any, Any] | None = field(default=None, compare=False, repr=False)
+    """A cache that the documents of a step share, so that a large parent is indexed only once."""
 
     @property
     def state(self) -> SharedState:
@@ -88,6 +91,8 @@ class Names:
         Raises `StepError` (data) if one of them is `NOT_KEPT`.
         """
         bindings: dict[str, Any] = {}
+        if TYPES_PROPERTY in properties:
+            properties = {name: one for name, one in properties.items() if name != TYPES_PROPERTY}
         for name in wanted:
             value = properties if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:

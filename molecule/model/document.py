@@ -5,11 +5,19 @@ document's id is derived from its parent and position, so repeating a step produ
 In a long list, one document with a `Batch` value stands for many.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
-from molecule.model.field_types import NO_TYPES, FieldTypes, merged_types, nest, shared_type
+from molecule.model.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    binary_part,
+    merged_types,
+    nest,
+    shared_type,
+    unnest,
+)
 from molecule.model.naming.ids import Digest, DocumentId
 from molecule.model.type_inheritance import inherited_types
 
@@ -166,6 +174,26 @@ class Document:
     def told(self) -> "Document":
         """Return `summarized()`. This former name of the method is kept for compatibility."""
         return self.summarized()
+
+
+TYPES_PROPERTY: Final = "$types"
+"""Names the properties whose base64 strings stand for bytes. Expressions do not see it."""
+
+
+def property_types(properties: Mapping[str, Any]) -> FieldTypes:
+    """Return the types of the binary properties."""
+    return unnest(properties.get(TYPES_PROPERTY, ""))
+
+
+def with_property_types(
+    properties: dict[str, Any], written: Collection[str], types: FieldTypes
+) -> dict[str, Any]:
+    """Return the properties with a record of the binary types among the `written` ones."""
+    if TYPES_PROPERTY not in properties and not any(map(binary_part, types.values())):
+        return properties
+    declared = binary_part(nest(merged_types(property_types(properties), written, types)))
+    others = {name: value for name, value in properties.items() if name != TYPES_PROPERTY}
+    return others | {TYPES_PROPERTY: declared} if declared else others
 
 
 def nested_type(documents: Sequence[Document]) -> str:

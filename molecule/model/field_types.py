@@ -137,6 +137,33 @@ def unnest(declared: str) -> FieldTypes:
     return orjson.loads(declared) if declared.startswith("{") else NO_TYPES
 
 
+def list_type(declared: str) -> str:
+    """Return the type of a list that a step builds from values of this type.
+
+    A list of other scalars than bytes has none, so that a writer stores it as JSON.
+    """
+    if is_binary(declared.rstrip("[]")):
+        return f"{BINARY}[]"
+    return declared if unnest(declared) else ""
+
+
+@lru_cache(maxsize=256)
+def binary_part(declared: str) -> str:
+    """Return a type without everything but its binary fields, at any depth."""
+    if is_binary(declared.rstrip("[]")):
+        return declared
+    parts = {name: binary_part(inner) for name, inner in unnest(declared).items()}
+    return nest({name: part for name, part in parts.items() if part})
+
+
+def completed(declared: str, other: str) -> str:
+    """Return a type in which `other` supplies whatever `declared` leaves unknown."""
+    own, added = unnest(declared), unnest(other)
+    if not own or not added:
+        return declared or other
+    return nest({at: completed(own.get(at, ""), added.get(at, "")) for at in {**own, **added}})
+
+
 def merged_types(types: FieldTypes, fields: Collection[str], added: FieldTypes) -> FieldTypes:
     """Return an object's types after `fields`, with the types `added`, were written to it."""
     if not types and not added:

@@ -163,3 +163,15 @@ async def test_a_copy_of_any_size_gets_the_types_of_its_source(db, count, when):
         "SELECT format_type(atttypid, atttypmod) FROM pg_attribute "
         "WHERE attrelid = to_regclass('t') AND attnum > 0 ORDER BY attnum"
     ) == [("integer",), ("numeric(10,2)",), ("date",)]
+
+
+@pytest.mark.parametrize("shape", [lambda row: row, lambda row: [row, {**row, "id": 3}]])
+async def test_base64_text_for_a_binary_column_causes_a_warning(db, shape):
+    await db.run("DROP TABLE t")
+    async with opened(db.settings) as client:
+        assert "warning" not in await detail(
+            client, "insert", {"id": 1, "photo": b"1"}, create=True
+        )
+        assert "warning" not in await detail(client, "insert", shape({"id": 2, "photo": "text"}))
+        warned = await detail(client, "insert", shape({"id": 2, "photo": "/9g="}))
+    assert warned.endswith("to store its bytes, add `types: {photo: binary}` to a map")

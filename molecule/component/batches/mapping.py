@@ -13,7 +13,7 @@ from molecule.model.document import Document
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import merged_types, unnest
+from molecule.model.field_types import list_type, merged_types
 
 _RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
 
@@ -135,7 +135,7 @@ def merge_rows(rows: Rows, added: Rows) -> Rows | None:
 
 
 def _as_lists(column: Column) -> Column:
-    types = [declared if unnest(declared) else "" for declared in column.value_types()]
+    types = list(map(list_type, column.value_types()))
     return Column.of_typed(list(map(_as_list, column.values)), types)
 
 

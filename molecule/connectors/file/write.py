@@ -11,6 +11,7 @@ from typing import Final
 
 from molecule.call_timeouts import time_limit
 from molecule.component.batches.binary_fields import content_of
+from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -38,7 +39,6 @@ from molecule.connectors.file.path_style import PathStyle
 from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.type_inheritance import inherited_types
 
 _HASH_LENGTH: Final = 16
 ACROSS_FAILOVER: Final = (
@@ -105,7 +105,7 @@ class BaseWrite:
         content: bytes | Stored = value
         format_ = _format_of(value) if self._format == "auto" else self._format
         if not isinstance(value, Stored) or format_ != "bytes":
-            types = inherited_types(document.value, document.types, value)
+            types = template_types(self._content, document, value, context.names)
             content = writing.write(
                 value,
                 format_,

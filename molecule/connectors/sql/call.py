@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Final
 
+from molecule.component.batches.result_types import value_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -19,7 +20,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.type_inheritance import inherited_types
+from molecule.model.field_types import merged_types, nest, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -118,7 +119,7 @@ class SqlCall:
                 message = "arguments: must return a list of values, such as `[id, name]`"
                 raise data_error(message, field="arguments")
             values = {str(position): value for position, value in enumerate(listed, 1)}
-            types = inherited_types(document.value, document.types, values)
+            types = value_types(self._arguments, document, values, context.names)
             types = {**types, **marked_types(values)}
         return Request(f"call {self._routine}", values, types=types)
 
@@ -128,35 +129,40 @@ class SqlCall:
             if self._exactly_once and not await client.claim_effect_key(
                 connection, call.effect_key
             ):
-                stored = await stored_results.load_result(
+                stored, types = await stored_results.load_result(
                     client.dialect, connection, call.effect_key
                 )
-                return Reply(shape_output(stored or [], self._rows), "already done")
+                return Reply(shape_output(stored or [], self._rows), "already done", types=types)
             parameters = client.dialect.marked_parameters(request.body, request.types)
             returned = await client.dialect.call(connection, self._routine, parameters)
             rows, left_out = await self._read(client, connection, returned)
-            values = shape_output(list(rows), self._rows)
+            values, types = shape_output(list(rows), self._rows), rows.shared_types()
             if self._exactly_once:
                 await stored_results.store_result(
-                    client.dialect, connection, call.effect_key, list(rows)
+                    client.dialect, connection, call.effect_key, list(rows), types
                 )
         note = f"; {left_out} later results are output only with `results: all`" if left_out else ""
-        return Reply(values, f"{len(rows)} rows{note}", types=rows.shared_types())
+        return Reply(values, f"{len(rows)} rows{note}", types=types)
 
     async def _read(
         self, client: Sql, connection: "AsyncConnection", returned: RoutineResults
     ) -> tuple[TypedRows, int]:
         """Return the rows to output, and the number of results that they leave out."""
         if self._outputs_all:
-            sets = [list(await _rows(client, connection, one)) for one in returned.results]
-            return TypedRows([{"results": sets}]), 0
+            sets = [await _rows(client, connection, one) for one in returned.results]
+            listed = list(map(list, sets))
+            whole = TypedRows([{"results": listed}])
+            if shared := shared_fields([one.shared_types() for one in sets], listed):
+                whole.types = {"results": nest(shared)}
+            return whole, 0
         if not returned.results:
             return TypedRows(), 0
         first, *later = returned.results
         rows = await _rows(client, connection, first)
         if returned.joins_last and later and rows:
-            (parameters,) = await _rows(client, connection, later.pop())
-            rows[:] = [parameters | row for row in rows]
+            parameters = await _rows(client, connection, later.pop())
+            rows.types = merged_types(parameters.types, rows[0], rows.types)
+            rows[:] = [parameters[0] | row for row in rows]
         return rows, len(later)
 
 

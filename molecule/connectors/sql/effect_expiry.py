@@ -92,8 +92,9 @@ async def delete_expired(dialect: Dialect, connection: "AsyncConnection", keep_m
     if await dialect.read_columns(connection, ANSWERS_TABLE):
         await connection.execute(answers.delete().where(answers.c.effect_key == _HORIZON_KEY))
     await stored_results.store_result(dialect, connection, _HORIZON_KEY, horizon_ms)
-    for each in (effects, answers):
-        await connection.execute(each.delete().where(each.c.effect_key.in_(list(expired))))
+    of_types = map(stored_results.types_key, expired)
+    for each, deleted in ((effects, expired), (answers, expired), (answers, of_types)):
+        await connection.execute(each.delete().where(each.c.effect_key.in_(list(deleted))))
 
 
 async def _horizon_ms(dialect: Dialect, connection: "AsyncConnection") -> int:

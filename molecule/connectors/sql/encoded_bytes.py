@@ -5,14 +5,16 @@ a JSON column is marked in the same way, so that `"123"` does not become a numbe
 """
 
 import base64
+import re
 from collections.abc import Iterator, Mapping
-from typing import Any
-
-import orjson
+from typing import Any, Final
 
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import BINARY, Family, FieldTypes, is_binary, parse
+from molecule.model.type_inheritance import may_hold_bytes
+
+_BASE64: Final = re.compile(r"[A-Za-z0-9+/]{2,}+={1,2}|[A-Za-z0-9+/]{16,}+")
 
 
 class EncodedBytes(str):
@@ -29,7 +31,7 @@ class JsonString(str):
 
 def mark_bytes(result: Any, source: Any) -> Any:
     """Return an expression's `result`, marking the strings that stand for bytes in `source`."""
-    if not _is_not_json(source):
+    if not may_hold_bytes(source):
         return result
     encoded = {base64.b64encode(each).decode() for each in _find_bytes(source)}
     return _mark(result, encoded) if encoded else result
@@ -61,6 +63,11 @@ def marked_types(rows: Any) -> FieldTypes:
     return {at: marks[type(one)] for at, one in cells if type(one) in marks and at not in plain}
 
 
+def is_unmarked_base64(value: Any) -> bool:
+    """Return whether a string without a binary type probably stands for bytes."""
+    return type(value) is str and len(value) % 4 == 0 and bool(_BASE64.fullmatch(value))
+
+
 def may_have_bytes(rows: Rows) -> bool:
     """Return whether `mark_bytes` may find bytes in any of the rows."""
     columns = [rows.whole] if rows.whole is not None else rows.fields().values()
@@ -86,15 +93,6 @@ def restore_bytes(value: Any) -> Any:
     if isinstance(value, JsonString):
         return str(value)
     return base64.b64decode(value) if isinstance(value, EncodedBytes) else value
-
-
-def _is_not_json(value: Any) -> bool:
-    """Probe with `orjson`, which rejects bytes and is much faster than walking a large value."""
-    try:
-        orjson.dumps(value)
-    except TypeError:
-        return True
-    return False
 
 
 def _find_bytes(value: Any) -> Iterator[bytes]:

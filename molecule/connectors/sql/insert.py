@@ -17,10 +17,11 @@ from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
+from molecule.connectors.sql.typed_rows import described_row
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import FieldTypes
+from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -103,6 +104,7 @@ class SqlInsert:
         """Insert the rows and return the `returning` columns, or else the row count."""
         rows = rows_of(request.body, request.types)
         result: Any = {"rows": len(rows), "repeated": False}
+        types = NO_TYPES
         if not self._returning and (
             done := await table_writes.write_request(
                 client, self._target, request, call, exactly_once=self._exactly_once
@@ -116,7 +118,7 @@ class SqlInsert:
                 reply = await self._reply_for_repeat(client, connection, call)
                 return replace(reply, receipt=write.writer.receipt(len(rows)))
             if self._returning:
-                filled = await self._insert_returning(write, rows.values(), request.types)
+                filled, types = await self._insert_returning(write, rows.values(), request.types)
                 result = filled if isinstance(request.body, list) else filled[0]
             elif isinstance(request.body, list):
                 await writing.write_list(write, rows)
@@ -124,10 +126,10 @@ class SqlInsert:
                 await write.writer.insert_row(write.fit_row(request.body, request.types))
             if self._returning and self._exactly_once:
                 await stored_results.store_result(
-                    client.dialect, connection, call.effect_key, result
+                    client.dialect, connection, call.effect_key, result, types
                 )
             receipt = write.writer.receipt(len(rows))
-        return Reply((result,), write.detail(f"{len(rows)} rows"), receipt=receipt)
+        return Reply((result,), write.detail(f"{len(rows)} rows"), receipt=receipt, types=types)
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the rows of a batch of documents."""
@@ -143,19 +145,22 @@ class SqlInsert:
         detail = "already done"
         if not self._returning:
             return Reply(({"rows": 0, "repeated": True},), detail)
-        return Reply(
-            (await stored_results.load_result(client.dialect, connection, call.effect_key),), detail
+        result, types = await stored_results.load_result(
+            client.dialect, connection, call.effect_key
         )
+        return Reply((result,), detail, types=types)
 
     async def _insert_returning(
         self, write: TableWrite, rows: Sequence[Mapping[str, Any]], types: FieldTypes
-    ) -> list[dict[str, Any]]:
+    ) -> tuple[list[dict[str, Any]], FieldTypes]:
         """Insert one row per statement, because multi-row results have no guaranteed order."""
         results, dialect, columns = [], write.writer.dialect, write.columns_of(self._returning)
+        connection, result_types = write.writer.connection, []
         for row in [write.fit_row(row, types, dialect.value) for row in rows]:
             target = table_clause(self._target.name, {*row, *columns})
             wanted = [target.c[name] for name in columns]
-            filled = await dialect.insert_row(write.writer.connection, target, row, wanted)
-            values = (dialect.document_value(filled[name]) for name in columns)
-            results.append(dict(zip(self._returning, values, strict=True)))
-        return results
+            filled = await dialect.insert_row(connection, target, row, wanted)
+            result, own = await described_row(connection, filled, dialect, self._returning)
+            results.append(result)
+            result_types.append(own)
+        return results, shared_fields(result_types, results)

@@ -18,6 +18,7 @@ from molecule.model.effect import Effect
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import NO_TYPES, FieldTypes, nest
 from molecule.model.type_inheritance import TypeSource
 
 
@@ -152,12 +153,13 @@ class SqlLookup:
     def _reply(
         self, lookups: Lookups, values: tuple[Any, ...], upcoming: list[Any], detail: str = ""
     ) -> Reply:
-        if self._key:
-            return Reply(values, detail, upcoming=tuple(upcoming))
-        types = lookups.types_of(values)
-        own = {
-            at: one for at, one in enumerate(map(lookups.types_of, upcoming)) if one is not types
-        }
+        def named_types(result: tuple[Any, ...] | None) -> FieldTypes:
+            named = result[0] if result and lookups.types else {}
+            return {name: nest(lookups.types_of(rows)) for name, rows in named.items()} or NO_TYPES
+
+        types_of = named_types if self._key else lookups.types_of
+        types = types_of(values)
+        own = {at: one for at, one in enumerate(map(types_of, upcoming)) if one is not types}
         return Reply(values, detail, upcoming=tuple(upcoming), types=types, upcoming_types=own)
 
     def _values(self, body: Mapping[str, Any], lookups: Lookups) -> tuple[Any, ...]:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from molecule.component.batches.mapping import evaluate_column, map_rows
-from molecule.component.batches.result_types import mapped_types
+from molecule.component.batches.result_types import mapped_types, value_types
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.connectors.sql.batches import tables
@@ -17,7 +17,6 @@ from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import FieldTypes, unnest
-from molecule.model.type_inheritance import inherited_types
 
 Row = dict[str, Any]
 _Cell = TypeVar("_Cell")
@@ -74,8 +73,7 @@ class RowSource:
         value, types = document.value, document.types
         if self._expression is not None:
             value = self._expression.value(document, context.names)
-            copied = unnest(types.get(self._expression.copied_field or "", ""))
-            types = copied or inherited_types(document.value, types, value)
+            types = value_types(self._expression, document, value, context.names)
         elif self._values is not None:
             value = self._values.values(document, context.names)
             types = mapped_types(self._values, document, value, context.names)

@@ -4,19 +4,25 @@ The result is written in the same transaction as the effect and its effect key, 
 if the effect does. It is used only for results that the database produces, such as generated keys.
 """
 
+import hashlib
 from typing import TYPE_CHECKING, Any
 
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, Dialect
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import StepError
+from molecule.model.field_types import NO_TYPES, Family, FieldTypes, parse
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 
 async def store_result(
-    dialect: Dialect, connection: "AsyncConnection", key: str, result: Any
+    dialect: Dialect,
+    connection: "AsyncConnection",
+    key: str,
+    result: Any,
+    types: FieldTypes = NO_TYPES,
 ) -> None:
     """Store the result of an effect in the current transaction."""
     from sqlalchemy import text
@@ -28,10 +34,19 @@ async def store_result(
             f"CREATE TABLE IF NOT EXISTS {ANSWERS_TABLE} (effect_key {dialect.key_type} "
             f"PRIMARY KEY, answer {dialect.text_type})"
         )
-    await connection.execute(
-        text(f"INSERT INTO {ANSWERS_TABLE} (effect_key, answer) VALUES (:key, :answer)"),  # noqa: S608 - a constant
-        {"key": key, "answer": encode_value(result).decode()},
-    )
+    rows = {key: result}
+    if any(parse(one).family not in (Family.INTEGER, Family.TEXT) for one in types.values()):
+        rows[types_key(key)] = dict(types)
+    for name, value in rows.items():
+        await connection.execute(
+            text(f"INSERT INTO {ANSWERS_TABLE} (effect_key, answer) VALUES (:key, :answer)"),  # noqa: S608 - a constant
+            {"key": name, "answer": encode_value(value).decode()},
+        )
+
+
+def types_key(key: str) -> str:
+    """Return the key of a result's field types. Older nodes read only the result's own row."""
+    return f"types:{hashlib.sha256(key.encode()).hexdigest()}"
 
 
 async def find_result(dialect: Dialect, connection: "AsyncConnection", key: str) -> Any:
@@ -45,8 +60,10 @@ async def find_result(dialect: Dialect, connection: "AsyncConnection", key: str)
     return None if encoded is None else decode_value(str(encoded).encode())
 
 
-async def load_result(dialect: Dialect, connection: "AsyncConnection", key: str) -> Any:
-    """Return the stored result of an effect key that was already claimed."""
+async def load_result(
+    dialect: Dialect, connection: "AsyncConnection", key: str
+) -> tuple[Any, FieldTypes]:
+    """Return the stored result of an effect key that was already claimed, and its field types."""
     result = await find_result(dialect, connection, key)
     if result is None:
         # An earlier version of the process performed the effect without storing a result.
@@ -55,4 +72,4 @@ async def load_result(dialect: Dialect, connection: "AsyncConnection", key: str)
             error_class=ErrorClass.PERMANENT,
             error_code="answer_not_kept",
         )
-    return result
+    return result, await find_result(dialect, connection, types_key(key)) or NO_TYPES

@@ -46,8 +46,24 @@ async def read_typed_rows(
         return None
     rows = TypedRows(values)
     rows.names, rows.fetched = list(map(str, first.names)), fetched
-    if first.description is not None:
-        types = await first.description.types(connection, fetched)
-        by_name = dict(zip(rows.names, types, strict=True))
-        rows.types = {name: declared for name, declared in by_name.items() if declared}
+    rows.types = await _declared_types(connection, first, rows.names, fetched)
     return rows
+
+
+async def described_row(
+    connection: "AsyncConnection", result: FirstRows, dialect: Dialect, names: Sequence[str]
+) -> tuple[dict[str, Any], FieldTypes]:
+    """Return the only row of a result with these field names, and its types."""
+    (row,) = result.rows
+    cells = dict(zip(names, row, strict=True)).items()
+    types = json_nulls.row_types(cells, await _declared_types(connection, result, names, [row]))
+    return {name: dialect.document_value(cell) for name, cell in cells}, types
+
+
+async def _declared_types(
+    connection: "AsyncConnection", result: FirstRows, names: Sequence[str], fetched: Sequence[Any]
+) -> FieldTypes:
+    if result.description is None:
+        return NO_TYPES
+    by_name = dict(zip(names, await result.description.types(connection, fetched), strict=True))
+    return {name: declared for name, declared in by_name.items() if declared}

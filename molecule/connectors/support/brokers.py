@@ -12,6 +12,7 @@ from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
 from molecule.component.batches.binary_fields import content_of
+from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.formats.binary.layout import BINARY_FORMATS
 from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
@@ -23,7 +24,6 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import FieldTypes
-from molecule.model.type_inheritance import inherited_types
 
 ADDRESS: Final = {
     "password": Field.credential("Password to log in with."),
@@ -180,7 +180,7 @@ class Content:
         value = content_of(
             self._content, document, names, takes_bytes=self.writer.format == "bytes"
         )
-        return value, inherited_types(document.value, document.types, value)
+        return value, template_types(self._content, document, value, names)
 
 
 def short_id(key: str, *, bytes_max: int) -> str:

@@ -83,6 +83,7 @@ class NameResolver:
         """The parent id of the last document; `_parent_value` caches the matching `$parent`."""
         self._parent_value: object = None
         self._parent_types = NO_TYPES
+        self._type_sources: dict[Any, Any] = {}
 
     def names(self, document: Document | None) -> Names:
         """Return the variables that expressions see for a document, or for a whole list if None."""
@@ -104,6 +105,7 @@ class NameResolver:
             seed=self._facts.seed,
             shared=self._shared,
             parent_types=(self._parent_types or None) if parent is not None else None,
+            type_sources=self._type_sources,
         )
         return resolved
 

@@ -27,7 +27,7 @@ from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Batch, Document, Stored, nested_type
+from molecule.model.document import Batch, Document, Stored, nested_type, with_property_types
 from molecule.model.effect import ErrorClass
 from molecule.model.field_types import (
     NO_TYPES,
@@ -36,6 +36,7 @@ from molecule.model.field_types import (
 )
 from molecule.model.naming.ids import DocumentId
 from molecule.model.records.journal import Kind
+from molecule.model.type_inheritance import TypeSource, has_types
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
 OUTPUT_ERROR_CODE = "output"
@@ -113,7 +114,12 @@ def with_documents(
         case OutputMode.INTO:
             values = [item.value for item in emitted]
             result = values[0] if len(values) == 1 else values or None
-            return _store_into(node, document, result, nested_type(emitted))
+            declared = nested_type(emitted)
+            # A scalar has no fields that could have carried its type.
+            is_scalar = not declared and isinstance(result, str | list)
+            if is_scalar and has_types(document.value, document.types):
+                declared = TypeSource(document.value, document.types).type_of("", result)
+            return _store_into(node, document, result, declared)
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):
                 return emitted
@@ -262,7 +268,9 @@ def _store_into(
         )
         return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
     if node.output.is_property:
-        return [replace(document, properties={**document.properties, name: result})]
+        properties = {**document.properties, name: result}
+        properties = with_property_types(properties, (name,), {name: declared})
+        return [replace(document, properties=properties)]
     fields = document.fields
     if fields is None:
         message = f"output into {name} requires an object, but the document is not one"

@@ -19,6 +19,7 @@ from molecule.model.field_types import (
     shared_type,
     unnest,
 )
+from molecule.model.type_inheritance import may_hold_bytes
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
 _INTEGER_TYPES: Final = frozenset({int, type(None)})
@@ -200,8 +201,8 @@ class Column:
 
     @property
     def has_bytes(self) -> bool:
-        """Whether any value is of the class `bytes`."""
-        return self.kind is Kind.ANY and bytes in set(map(type, self.values))
+        """Whether the class `bytes` may occur in the values, at any depth."""
+        return self.kind is Kind.ANY and may_hold_bytes(self.values)
 
     def value_types(self) -> list[str]:
         """Return the declared type of each value."""

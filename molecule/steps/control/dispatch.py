@@ -1,5 +1,6 @@
 """The `dispatch` step: start an execution of another process for each document."""
 
+from molecule.component.batches.result_types import template_types
 from molecule.component.clients.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
@@ -10,7 +11,6 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import DocumentId
-from molecule.model.type_inheritance import inherited_types
 
 
 @operation(
@@ -74,7 +74,7 @@ class Dispatch:
         if not process:
             raise data_error("process: the template produced an empty name", field="process")
         value = self._input.value(document, context.names) if self._input else document.value
-        types = inherited_types(document.value, document.types, value)
+        types = template_types(self._input, document, value, context.names)
         return Request(f"start {process}", {"process": process, "value": value}, types=types)
 
     async def perform(

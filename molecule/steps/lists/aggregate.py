@@ -16,7 +16,7 @@ from molecule.expression.expression import NOTHING
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import Family, parse, unnest, widest
+from molecule.model.field_types import Family, list_type, parse, unnest, widest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
 from molecule.model.type_inheritance import inherited_types
 from molecule.pipelining import packing, pipelined
@@ -267,4 +267,4 @@ def _result(
 def _result_type(operand: Operand, declared: str) -> str:
     if operand.function in ("sum", "average"):
         return Family.DECIMAL.value if parse(declared).family is Family.DECIMAL else ""
-    return declared if operand.function != "list" or unnest(declared) else ""
+    return list_type(declared) if operand.function == "list" else declared

@@ -182,7 +182,9 @@ class Combine(BatchListStep):
 
     def _text(self, head: Document, table: Table, sink: FileSink) -> Document:
         content = self._file(head, table, sink).value
-        has_bytes = any(rows.whole and rows.whole.has_bytes for rows in table.batches())
+        has_bytes = any(
+            rows.whole and bytes in map(type, rows.whole.values) for rows in table.batches()
+        )
         return emit_result(
             head, content if has_bytes or isinstance(content, Stored) else content.decode()
         ).document

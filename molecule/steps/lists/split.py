@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
+from molecule.component.batches.result_types import result_type
 from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
@@ -28,10 +29,11 @@ from molecule.component.schemas.mismatch import mismatch_error
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.streaming_split import part_of
 from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.field_usage import field_usage
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes
+from molecule.model.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000
@@ -190,11 +192,14 @@ class Split:
 
     def _items(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
         value = self._path.value(document, context.names) if self._path else NOTHING
-        if value is NOTHING:
+        if self._path is None or value is NOTHING:
             return iter(())
         items = value if isinstance(value, list) else [value]
         if self._schema is None:
-            return ((item, NO_TYPES) for item in items)
+            types = NO_TYPES  # Parts of the document itself inherit their types.
+            if field_usage(self._path.source).variables:
+                types = unnest(result_type(self._path, document, value, context.names))
+            return ((item, types) for item in items)
         return _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:

@@ -1,11 +1,17 @@
 """The `cache.put` step: write a value to this worker's cache."""
 
+from typing import Final
+
+from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+
+TYPES_FIELD: Final = "$types"
+"""Marks a cache entry that holds a value together with its field types."""
 
 
 @operation(
@@ -62,10 +68,14 @@ class CachePut:
         return Request(
             f"put {key} of {self._cache}",
             {"name": self._cache, "key": key, "value": value, "for_ms": self._for_ms},
+            types=template_types(self._value, document, value, context.names),
         )
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:
         """Store the value in the cache."""
         call.before_send()
-        client.put(**request.body)
+        entry = request.body["value"]
+        if request.types or (type(entry) is dict and TYPES_FIELD in entry):
+            entry = {TYPES_FIELD: dict(request.types), "value": entry}
+        client.put(**request.body | {"value": entry})
         return Reply((), request.target)

@@ -96,8 +96,9 @@ class CacheFind(_SelectingStep):
     def process(self, document: Document, context: StepContext) -> list[Emit]:
         """Emit each match as a child of the document."""
         key = _key(self._by, document, context.names)
+        # Types that are shared with the input would count as inherited, so they are copied.
         return [
-            Emit(None, replace(match, id=document.child(position, None).id))
+            Emit(None, replace(match, id=document.child(position, None).id, types={**match.types}))
             for position, match in enumerate(
                 context.names.state.find(self._cache, self._index, key)
             )

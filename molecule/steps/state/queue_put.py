@@ -1,5 +1,6 @@
 """The `queue.put` step: add a document to a cluster queue."""
 
+from molecule.component.batches.result_types import template_types
 from molecule.component.clients.queue_clients import Queues
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -10,7 +11,6 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.lossless_json import as_base64
 from molecule.model.naming import queue_names
-from molecule.model.type_inheritance import inherited_types
 from molecule.steps.state.table_put import canonical_json
 
 
@@ -88,7 +88,7 @@ class QueuePut:
                 "key": self._key.text(document, names) if self._key else "",
                 "delay_ms": self._delay_ms,
             },
-            types=inherited_types(document.value, document.types, value),
+            types=template_types(self._value, document, value, names),
         )
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:

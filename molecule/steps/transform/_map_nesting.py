@@ -21,7 +21,7 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import FieldTypes, nest, shared_type, unnest
+from molecule.model.field_types import FieldTypes, list_type, nest, shared_type, unnest
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,8 +130,8 @@ def _list(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str]:
             groups.setdefault(_key(field.key, row, names) if field.key else index, []).append(row)
     items = [_single(field, group, names) for group in groups.values()]
     values = [value for value, _ in items if value is not NOTHING]
-    has_objects = isinstance(field.content, tuple)
-    return values, shared_type([declared for _, declared in items], values) if has_objects else ""
+    types = [declared for value, declared in items if value is not NOTHING]
+    return values, list_type(shared_type(types, values))
 
 
 def _key(key: Expression, row: Document, names: Names) -> bytes:

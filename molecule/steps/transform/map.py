@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.mapping import map_rows, merge_rows, without_failed
-from molecule.component.batches.result_types import mapped_types
+from molecule.component.batches.result_types import mapped_types, value_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -19,7 +19,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import FieldTypes
-from molecule.model.type_inheritance import inherited_types
 from molecule.steps.transform._map_nesting import Nesting
 
 _FLAT_ROWS_MAX: Final = 100_000
@@ -147,9 +146,9 @@ class Map:
     def _map(self, document: Document, context: StepContext) -> Document:
         if self._fields is None:
             value = self._whole.value(document, context.names) if self._whole else NOTHING
-            if value is NOTHING:
+            if self._whole is None or value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")
-            types = inherited_types(document.value, document.types, value)
+            types = value_types(self._whole, document, value, context.names)
         else:
             value = self._fields.values(document, context.names)
             types = mapped_types(self._fields, document, value, context.names)

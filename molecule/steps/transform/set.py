@@ -6,15 +6,17 @@ from typing import Any
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.mapping import map_rows
+from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.model.document import Document
+from molecule.model.document import Document, with_property_types
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import FieldTypes
 from molecule.model.naming.ids import DocumentId
 
 
@@ -55,7 +57,9 @@ class Set:
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new properties."""
         written = self._set.values(document, context.names)
-        return Emit(None, replace(document, properties=self._merged(document.properties, written)))
+        types = mapped_types(self._set, document, written, context.names)
+        properties = self._merged(document.properties, written, types)
+        return Emit(None, replace(document, properties=properties))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Set the properties of a batch, and decode only the columns that they depend on."""
@@ -70,12 +74,15 @@ class Set:
         written = map_rows(self._set, rows, context.names)
         rows = rows.where([index not in written.errors for index in range(rows.count)])
         before = rows.own.values if rows.own else repeat((rows.media_type, rows.properties))
+        each = zip(before, written.rows.values(), written.rows.row_types(), strict=False)
         own = [
-            [media_type, self._merged(properties, values)]
-            for (media_type, properties), values in zip(before, written.rows.values(), strict=False)
+            [media_type, self._merged(properties, values, types)]
+            for (media_type, properties), values, types in each
         ]
         return RowsOutcome(replace(rows, properties={}, own=Column(own)), written.errors)
 
-    def _merged(self, properties: dict[str, Any], written: dict[str, Any]) -> dict[str, Any]:
+    def _merged(
+        self, properties: dict[str, Any], written: dict[str, Any], types: FieldTypes
+    ) -> dict[str, Any]:
         kept = {name: value for name, value in properties.items() if name not in self._names}
-        return kept | written
+        return with_property_types(kept | written, self._names, types)

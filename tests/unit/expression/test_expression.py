@@ -202,6 +202,7 @@ def test_no_name_holds_a_secret_or_an_address() -> None:
         "seed",
         "shared",
         "parent_types",
+        "type_sources",
     } | {
         "variables",
         "properties",

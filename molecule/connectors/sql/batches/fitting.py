@@ -12,7 +12,7 @@ from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
 from molecule.connectors.sql.dialects.value_conversion import json_text
-from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
+from molecule.connectors.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.expression.expression import data_error
@@ -36,11 +36,12 @@ class TableWrite:
     """Columns that were created for JSON, which MariaDB and SQLite treat much like text."""
     notes: Sequence[str] = ()
     _ignored: dict[str, None] = field(default_factory=dict)
+    _warnings: dict[str, str] = field(default_factory=dict)
 
     def detail(self, *summary: str) -> str:
         """Return the text for the step's timeline."""
         ignored = [f"ignored columns: {', '.join(self._ignored)}"] if self._ignored else []
-        return "; ".join((*summary, *self.notes, *ignored))
+        return "; ".join((*summary, *self.notes, *ignored, *self._warnings.values()))
 
     @property
     def match(self) -> list[str]:
@@ -65,6 +66,8 @@ class TableWrite:
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value, limit = row[source], self._limit(name)
+            if is_unmarked_base64(value) and self._holds_bytes(name):
+                self._warn_of_base64(name)
             if source in types and self._holds_json(name):
                 value = _copied_json(name, value, types[source])
             if limit is not None and (error := limit.error(name, value)):
@@ -130,9 +133,23 @@ class TableWrite:
 
     def _marked(self, name: str, column: Column) -> Column:
         marked = marked_column(column)
+        if self._holds_bytes(name) and any(map(is_unmarked_base64, marked.values)):
+            self._warn_of_base64(name)
         if not (column.has_types and self._holds_json(name)):
             return marked
         return Column(list(map(partial(_copied_json, name), marked.values, column.value_types())))
+
+    def _warn_of_base64(self, name: str) -> None:
+        self._warnings[name] = (
+            f"warning: the binary column {name} received text that looks like base64; to store "
+            f"its bytes, add `types: {{{name}: binary}}` to a map"
+        )
+
+    def _holds_bytes(self, name: str) -> bool:
+        type_ = self.writer.columns[name]
+        if isinstance(type_, str):
+            return self.writer.dialect.is_binary_type(type_)
+        return bool(type_.name == "bytea")
 
     def _holds_json(self, name: str) -> bool:
         type_ = self.writer.columns[name]

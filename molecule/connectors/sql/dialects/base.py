@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import unquote, urlsplit
 
 from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.encoded_bytes import marked_row
 from molecule.connectors.support import tls
@@ -124,15 +125,15 @@ class Dialect(ABC):
         target: "TableClause",
         row: Mapping[str, Any],
         wanted: "Sequence[ColumnElement[Any]]",
-    ) -> Mapping[str, Any]:
+    ) -> FirstRows:
         """Insert a row and return the `wanted` columns as the database filled them."""
         result = await connection.execute(target.insert().values(bound_row(row)).returning(*wanted))
-        if (filled := result.mappings().first()) is None:
+        if not (filled := FirstRows.of(result, 2)).rows:
             raise statement_error(
                 f"returning: {target.name} returned no row, because a trigger or rule has "
                 "discarded or redirected it; check the table's triggers and rules"
             )
-        return dict(filled)
+        return filled
 
     def check_statement(self, statement: str) -> None:  # noqa: B027 - if DDL is transactional
         """Raise `StepError` for a statement that a rollback would not undo."""

@@ -23,6 +23,7 @@ from molecule.connectors.sql.dialects.base import (
     transient_error,
 )
 from molecule.connectors.sql.dialects.binary_parameters import with_bytes
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql import routines, statements
 from molecule.connectors.sql.dialects.mysql.driver import connect
@@ -230,7 +231,7 @@ class Mysql(ServerDialect):
 
     async def insert_row(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
-    ) -> Mapping[str, Any]:
+    ) -> FirstRows:
         """Insert a row. MariaDB uses RETURNING; MySQL selects the row by its primary key."""
         if _is_mariadb(connection):
             return await super().insert_row(connection, target, row, wanted)
@@ -288,7 +289,7 @@ async def _claim(connection: "AsyncConnection", key: str) -> bool:
 
 async def _insert_and_select(
     connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
-) -> Mapping[str, Any]:
+) -> FirstRows:
     """Insert a row, then select it by its primary key or else its AUTO_INCREMENT column."""
     from sqlalchemy import column, quoted_name, select
 
@@ -307,7 +308,7 @@ async def _insert_and_select(
     values = {**row, **{name: row.get(name) or inserted.lastrowid for name in generated}}
     where = [column(quoted_name(name, quote=True)) == bound_row(values)[name] for name in keys]
     selected = await connection.execute(select(*wanted).where(*where))
-    return dict(selected.mappings().one())
+    return FirstRows.of(selected, 2)
 
 
 def _quoted(schema: str | None, table: str) -> str:

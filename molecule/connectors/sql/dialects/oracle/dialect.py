@@ -18,6 +18,7 @@ from molecule.connectors.sql.dialects.base import (
     split_table_name,
     statement_error,
 )
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.oracle import catalog, routines
 from molecule.connectors.sql.dialects.oracle import errors as oracle_errors
 from molecule.connectors.sql.dialects.oracle import values as oracle_values
@@ -184,7 +185,7 @@ class Oracle(ServerDialect):
 
     async def insert_row(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
-    ) -> Mapping[str, Any]:
+    ) -> FirstRows:
         """Insert a row, then select it by ROWID so that each column keeps its type."""
         from sqlalchemy import String, func, literal_column, select
 
@@ -197,7 +198,7 @@ class Oracle(ServerDialect):
         selected = await connection.execute(
             select(*wanted).where(row_id == func.chartorowid(insert_result.scalar_one()))
         )
-        return dict(selected.mappings().one())
+        return FirstRows.of(selected, 2)
 
     def result_column(self, name: str, statement: Statement, /) -> str:
         """Return the name in the case that Oracle stores, unless the query itself quotes it."""

@@ -19,6 +19,7 @@ _SCHEMA: Final = "SELECT sql FROM sqlite_master WHERE sql LIKE 'CREATE TABLE%' O
 _CACHE: Final = "molecule_declared_types"
 _CACHED_MAX: Final = 256
 _PARAMETER: Final = re.compile(r"""("[^"]*"|'[^']*')|\?""")
+_RETURNING: Final = re.compile(r'INSERT INTO ((?:"[^"]*"|[\w.])+) .* RETURNING (.*)', re.DOTALL)
 
 
 async def declared_types(connection: "AsyncConnection", sql: str) -> list[str]:
@@ -35,6 +36,8 @@ async def declared_types(connection: "AsyncConnection", sql: str) -> list[str]:
 def _view_types(schema: Sequence[str], sql: str) -> list[str]:
     import sqlite3
 
+    if insert := _RETURNING.fullmatch(sql):
+        sql = insert.expand(r"SELECT \2 FROM \1")
     query = _PARAMETER.sub(lambda match: match[1] or "NULL", sql)
     with closing(sqlite3.connect(":memory:")) as copy, suppress(sqlite3.Error):
         for definition in schema:
