@@ -20,7 +20,7 @@ _COMPUTING: Final = frozenset(
     }
 )  # fmt: skip
 """Operations whose result is a new value, even if it happens to equal an operand."""
-_TYPED_ROOTS: Final = ("parent", "properties")
+_TYPED_ROOTS: Final = ("parent", "properties", "cached")
 TYPED_VARIABLE: Final = re.compile(rf"\$({'|'.join(_TYPED_ROOTS)})\b(?:\.(\w+))?")
 """Matches a variable whose fields can have types, and the field that follows it."""
 _Fields = frozenset[str] | None
@@ -38,7 +38,7 @@ class FieldUsage(NamedTuple):
     alternatives: tuple[object, ...] = ()
     """The literals and the computing operations that it may return instead of a field."""
     variables: tuple[tuple[str, _Fields], ...] = ()
-    """The equivalent of `returned` for `$parent` and `$properties`, if it may return their data."""
+    """The equivalent of `returned` for those of `_TYPED_ROOTS` whose data it may return."""
     parts: tuple[tuple[str, "FieldUsage"], ...] = ()
     """The usage of each field, if the expression is an object constructor."""
 
@@ -105,6 +105,8 @@ def _returned(node: Node) -> Iterator[Path]:
     match node:
         case Path():
             yield node
+        case Operation("$cached"):
+            yield Path("cached")
         case Operation(name) if name in _COMPUTING or name in DECIMAL_ARGUMENTS:
             return
         case Operation("?", (_, *operands)) | Operation(_, (*operands,)) | Object(_, (*operands,)):

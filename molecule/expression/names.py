@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.document import TYPES_PROPERTY
+from molecule.model.document import visible_properties
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -91,10 +91,8 @@ class Names:
         Raises `StepError` (data) if one of them is `NOT_KEPT`.
         """
         bindings: dict[str, Any] = {}
-        if TYPES_PROPERTY in properties:
-            properties = {name: one for name, one in properties.items() if name != TYPES_PROPERTY}
         for name in wanted:
-            value = properties if name == "properties" else getattr(self, name)
+            value = visible_properties(properties) if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:
                 raise StepError(
                     f"${name} is not available: this document was redriven from a dead "

@@ -78,7 +78,7 @@ class TypeSource:
     def type_of(self, name: str, cell: Any, depth: int = 0) -> str:
         """Return the type of one field of an output."""
         if not self._is_indexed:
-            self._index(self._value, self._types)
+            self.add(self._value, self._types)
             self._is_indexed = True
         if isinstance(cell, str):
             return self._by_field.get((name, str, cell)) or self._by_text.get(cell, "")
@@ -103,13 +103,14 @@ class TypeSource:
             type(text) is str and is_binary(self._by_text.get(text, "")) for text in texts
         )
 
-    def _index(self, value: Any, types: FieldTypes) -> None:
+    def add(self, value: Any, types: FieldTypes) -> None:
+        """Let `type_of` inherit from another value too."""
         for item in value if type(value) is list else (value,):
             if type(item) is dict:
                 for name, cell in item.items():
                     self._index_field(name, cell, types.get(name, ""))
             elif type(item) is list:
-                self._index(item, types)
+                self.add(item, types)
             elif type(item) is bytes:
                 self._index_field("", item, BINARY)
 
@@ -122,7 +123,7 @@ class TypeSource:
                 self._index_field("", item, declared if type(item) is list else BINARY)
         elif type(cell) in (dict, list):
             if (inner := unnest(declared)) or may_hold_bytes(cell):
-                self._index(cell, inner)
+                self.add(cell, inner)
         elif declared and isinstance(cell, str):
             self._add_text(name, cell, declared)
         elif declared and (cell is None or isinstance(cell, int | float)):

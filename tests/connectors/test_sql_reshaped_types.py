@@ -13,7 +13,7 @@ database, target = test_sql_batches.database, test_sql_batches.target
 
 COLUMNS = {
     "bytea": [r"'\xffd8'", "''", r"'\x00'", "NULL"],
-    "numeric": ["12345678901234567890.0123456789", "-1.50", "NULL"],
+    "numeric": ["12345678901234567890.0123456789", "-1.50", "0.25", "NULL"],
 }
 
 
@@ -58,6 +58,21 @@ ROUTES = {
     "merged parent": [READ, OTHER, mapped("'$merge([$parent, {}])'")],
     "filtered parent": [READ, OTHER, mapped("'$parent[id >= 0]'")],
     "split parent": [READ, OTHER, "type: split, path: $parent"],
+    "message": [READ, OTHER, "type: message, value: {id: '${$parent.id}', v: '${$parent.v}'}"],
+    "lookup by each value": [
+        READ,
+        (
+            "type: sql.lookup, connection: db, each: '[v]', parameters: {v: $}, output: {into: k}, "
+            "statement: 'SELECT v FROM t WHERE v = :v'"
+        ),
+        take("k[0].v"),
+    ],
+    "cache of the same list": [
+        READ,
+        take("v"),
+        "type: cache.add, cache: c, indexes: {mirror: 3 - id}",
+        "type: cache.find, cache: c, index: mirror, key: id",
+    ],
     "named lookup": [KEYS, LOOKUP + ", each: $, key: \"'a'\"", take("k.a.v")],
     "all results": [CALL + ", results: all, rows: one", "type: split, path: 'results[0]'"],
     "returning": [READ, RETURNING],
@@ -73,6 +88,18 @@ BINARY_ROUTES = {
     "property": [READ, SET, DROP, take("$properties.p")],
     "property with a default": [READ, SET, DROP, take("$properties.p ?? null")],
     "output property": [READ, take("v") + ", output: {property: p}", DROP, mapped("$properties.p")],
+    "property in a script": [
+        READ,
+        SET,
+        DROP,
+        "type: script, code: 'return dict(document, v=properties[\"p\"])'",
+    ],
+    "cached": [
+        READ,
+        "type: cache.add, cache: c, indexes: {i: id}",
+        DROP,
+        take('$cached("c", "i", id)[0].v'),
+    ],
     "list field": [READ, mapped("{id: id, 'l[]': v}"), take("l[0]")],
     "list constructor": [KEYS, LOOKUP, mapped("{id: id, l: '[k.v]'}"), take("l[0]")],
     "aggregated list": [READ, "type: aggregate, by: {id: id}, list: {l: v}", take("l[0]")],

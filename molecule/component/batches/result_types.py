@@ -141,6 +141,11 @@ def _variable_sources(
 ) -> Iterator[tuple[TypeSource, str]]:
     """Yield the typed parts of variables that a result may contain, and their only field's name."""
     for root, fields in usage.variables:
+        if root == "cached":
+            caches = names.shared.caches.values() if names and names.shared else ()
+            sources = (one.log.binary_values() for one in caches if one)
+            yield from ((source, "") for source in sources if source)
+            continue
         whole, types = _variable(root, properties, names)
         value = _selected(whole, fields)
         cache = names.type_sources if names and names.type_sources is not None else {}

@@ -3,7 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.batches.contract import refuse_rows
+from molecule.component.batches.result_types import result_type
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -18,7 +20,7 @@ from molecule.model.effect import Effect
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest
+from molecule.model.field_types import NO_TYPES, FieldTypes, binary_part, nest
 from molecule.model.type_inheritance import TypeSource
 
 
@@ -96,6 +98,8 @@ class SqlLookup:
         if self._each:
             value = self._each.value(document, context.names)
             listed = [] if value is NOTHING or value is None else value
+            declared = binary_part(result_type(self._each, document, listed, context.names))
+            listed = with_bytes(listed, declared)  # An item that is a scalar cannot have a type.
             source = TypeSource(document.value, document.types)
             items = [
                 document.with_value(item, source.types_of(item))

@@ -4,16 +4,20 @@ A cache is a prefix of an append-only log. An older version therefore stays read
 a checkpoint stores only the new entries.
 """
 
+import threading
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.model.document import Document
 from molecule.model.encoding import payload
+from molecule.model.field_types import NO_TYPES, binary_part, nest, unnest
 from molecule.model.naming.ids import DocumentId
+from molecule.model.type_inheritance import TypeSource, has_types
 
 Key = tuple[str, ...]
 _NO_ID: Final = DocumentId("")
+_INDEXING: Final = threading.Lock()
 _ENTRY_BYTES: Final = 200
 """Added to each document's size, so that the limit also bounds the number of tiny documents."""
 
@@ -42,8 +46,20 @@ class CacheLog:
         """The position of the entry that removed each addition. A removal also lists itself."""
         self.cleared: dict[tuple[str, Key | None], tuple[int, int]] = {}
         """For a key's latest removal: its position, and how many additions lookups can skip."""
+        self._binary_values: TypeSource | None = None
+        self._examined = 0
         for entry in entries:
             self.append(entry)
+
+    def binary_values(self) -> TypeSource | None:
+        """Return the bytes in the entries, by which those in a result of `$cached` are known."""
+        with _INDEXING:
+            for entry in self.entries[self._examined :]:
+                if has_types(entry.value, types := unnest(binary_part(nest(entry.types)))):
+                    self._binary_values = self._binary_values or TypeSource(None, NO_TYPES)
+                    self._binary_values.add(entry.value, types)
+                self._examined += 1
+        return self._binary_values
 
     def append(self, entry: Document) -> None:
         """Append an addition, or a removal, whose value lists the positions that it removes."""

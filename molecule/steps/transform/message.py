@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -49,4 +50,5 @@ class Message:
         value = self._value.value(document, context.names)
         default_type = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or default_type
-        return Emit(None, replace(document, value=value, media_type=media_type))
+        types = template_types(self._value, document, value, context.names)
+        return Emit(None, replace(document, value=value, media_type=media_type, types=types))

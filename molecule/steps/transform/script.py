@@ -16,11 +16,13 @@ from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
 from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
-from molecule.model.document import Document
+from molecule.model.document import Document, property_types, visible_properties
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.field_types import completed, nest, unnest
+from molecule.model.type_inheritance import inherited_types
 from molecule.steps.transform.javascript_sandbox import JavaScript
 from molecule.steps.transform.script_sandbox import Python, shared_pool
 
@@ -96,13 +98,14 @@ class Script:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
-        value = self._evaluate([document.value, document.properties], context.names)
-        return Emit(None, document.with_value(value))
+        inputs = [document.value, visible_properties(document.properties)]
+        output = document.with_value(self._evaluate(inputs, context.names))
+        return Emit(None, _with_types_of_properties(output))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
         """Run many rows per sandbox call. A row that fails runs again alone, for its error."""
         own = [pair[1] for pair in rows.own.values] if rows.own else [rows.properties] * len(rows)
-        inputs = list(map(list, zip(rows.values(), own, strict=True)))
+        inputs = list(map(list, zip(rows.values(), map(visible_properties, own), strict=True)))
         texts = list(map(_plain_json, inputs))
         results = self._run_many(list(filter(None, texts)), context.names)
         values, errors = [], {}
@@ -115,7 +118,11 @@ class Script:
             except StepError as error:
                 errors[index] = error
         kept = rows.where([index not in errors for index in range(len(rows))])
-        return RowsOutcome(kept.with_values(values), errors)
+        kept = kept.with_values(values)
+        if any(map(property_types, own if rows.own else own[:1])):
+            types = [_with_types_of_properties(one).types for one in kept.documents()]
+            kept = kept.with_typed_values(values, types)
+        return RowsOutcome(kept, errors)
 
     def _run_many(self, texts: list[str], names: Names) -> Iterator[str | None]:
         """Yield each result, and send fewer rows at once if together they exceed a limit."""
@@ -154,6 +161,14 @@ class Script:
         if result_json == _NULL:
             raise _code_error(f"the script returned {self._no_value}; return the new value")
         return value
+
+
+def _with_types_of_properties(output: Document) -> Document:
+    """Declare the fields that the script copied from binary properties."""
+    if not (declared := property_types(output.properties)):
+        return output
+    added = inherited_types(output.properties, declared, output.value)
+    return output.with_value(output.value, unnest(completed(nest(output.types), nest(added))))
 
 
 def _plain_json(inputs: list[Any]) -> str:
