@@ -4,7 +4,8 @@ import pytest
 import yaml
 
 from tests.generated.cases import Case
-from tests.generated.comparison import check
+from tests.generated.comparison import build, check
+from tests.generated.runs import History, play
 
 CASES = {
     "a row whose `when` failed does not return when its block fails": """
@@ -66,3 +67,34 @@ def test_a_trace_follows_pieces_that_are_grouped_in_several_batches():
     rows = [{"id": 1, "k": "a"}, {"id": 2, "k": "e", "lines": lines}]
     difference = check(Case(28837, yaml.safe_load(steps), rows))
     assert difference is None, str(difference)
+
+
+FAILING_PATH = """{id: s01, type: parallel, paths: {
+    a: [{id: s02, type: target.tell},
+        {id: s03, type: raise, code: 'NO', when: id = 0, on_error: dead_letter}],
+    b: [{id: s04, type: target.tell}, {id: s05, type: target.tell}],
+    c: [{id: s06, type: target.tell}]}}"""
+OTHER = "[{id: s08, type: target.tell}]"
+ENCLOSING = {
+    "decision": "if: id < 9, then: [BLOCK]",
+    "foreach": "steps: [BLOCK]",
+    "try": f"body: [BLOCK], finally: {OTHER}",
+    "branch": f"paths: {{x: [BLOCK], y: {OTHER}}}",
+    "parallel": f"paths: {{x: [BLOCK], y: {OTHER}}}",
+}
+
+
+@pytest.mark.parametrize("block", ENCLOSING)
+def test_a_document_that_fails_in_one_path_completes_a_path_that_was_in_doubt(block):
+    fields = ENCLOSING[block].replace("BLOCK", FAILING_PATH)
+    steps = f"[{{id: s07, type: {block}, {fields}}}, {{id: s09, type: target.tell}}]"
+    case = Case(0, yaml.safe_load(steps), ROWS)
+    process = build(case)
+
+    def outcome(run):
+        return sorted(run.target.received), len(run.letters)
+
+    undisturbed = play(process, case, History(7))
+    for point in range(1, undisturbed.points + 1):
+        run = play(process, case, History(7, crashes=(point,), resolves_late=True))
+        assert outcome(run) == outcome(undisturbed), point

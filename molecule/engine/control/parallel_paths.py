@@ -15,6 +15,7 @@ from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.batches.continuations import must_defer
 from molecule.engine.flow import block_results, compensation, in_doubt_branches, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow.step_outcomes import mark_lost
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import (
     DocumentList,
@@ -137,12 +138,15 @@ def _finish(run: Run, block: Branches) -> None:
         missing = {name for other in copies for name in (*other.active, *other.waiting)}
         ended_paths = [name for name in block.ended if name not in missing]
         is_lost = any(document.id in frame.lost for frame in (block, *copies))
-        if len(ended_paths) >= block.node.component.wanted or is_lost:
+        if len(ended_paths) >= block.node.component.wanted:
             if not is_lost:
                 absent.remove(document.id)
             in_doubt_branches.rejoin(run, block, document)
         else:
+            # A document that ended in one path still completes the others that it has started.
             _transfer(run, block, copies[0], document)
+            if is_lost:
+                mark_lost(copies[0].sequence, document, is_wanted=True)
             receivers.append(copies[0])
             mark_missing(block.sequence, comes_back=lambda other: isinstance(other, Branches))
     here, outputs = run.lists.without(block.inputs, absent), DocumentList(block.outputs)
