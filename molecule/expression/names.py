@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.document import visible_properties
+from molecule.model.binary_properties import visible_properties
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

@@ -5,18 +5,16 @@ document's id is derived from its parent and position, so repeating a step produ
 In a long list, one document with a `Batch` value stands for many.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any
 
 from molecule.model.field_types import (
     NO_TYPES,
     FieldTypes,
-    binary_part,
     merged_types,
     nest,
     shared_type,
-    unnest,
 )
 from molecule.model.naming.ids import Digest, DocumentId
 from molecule.model.type_inheritance import inherited_types
@@ -174,44 +172,6 @@ class Document:
     def told(self) -> "Document":
         """Return `summarized()`. This former name of the method is kept for compatibility."""
         return self.summarized()
-
-
-TYPES_PROPERTY: Final = "$types"
-"""Names the properties whose base64 strings stand for bytes."""
-
-
-def property_types(properties: Mapping[str, Any]) -> FieldTypes:
-    """Return the types of the binary properties."""
-    return unnest(properties.get(TYPES_PROPERTY, ""))
-
-
-def visible_properties(properties: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the properties that expressions and scripts see."""
-    if TYPES_PROPERTY not in properties:
-        return properties
-    return {name: value for name, value in properties.items() if name != TYPES_PROPERTY}
-
-
-def with_property_types(
-    properties: dict[str, Any], written: Collection[str], types: FieldTypes
-) -> dict[str, Any]:
-    """Return the properties with a record of the binary types among the `written` ones."""
-    if TYPES_PROPERTY not in properties and not any(map(binary_part, types.values())):
-        return properties
-    declared = binary_part(nest(merged_types(property_types(properties), written, types)))
-    declared, others = _in_use([properties], declared), dict(visible_properties(properties))
-    return others | {TYPES_PROPERTY: declared} if declared else others
-
-
-def _in_use(values: list[Any], declared: str) -> str:
-    """Drop the fields without a string, whose types may depend on the other rows of a batch."""
-    while list in map(type, values):
-        values = [item for one in values for item in (one if type(one) is list else (one,))]
-    if not (fields := unnest(declared)):
-        return declared if any(isinstance(one, str | bytes) for one in values) else ""
-    objects = [one for one in values if type(one) is dict]
-    used = {at: _in_use([one.get(at) for one in objects], fields[at]) for at in sorted(fields)}
-    return nest({name: inner for name, inner in used.items() if inner})
 
 
 def nested_type(documents: Sequence[Document]) -> str:

@@ -13,7 +13,8 @@ from molecule.expression.expression import NOTHING, Expression, Expressions, Nes
 from molecule.expression.field_usage import FieldUsage, field_usage
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template
-from molecule.model.document import Document, property_types
+from molecule.model.binary_properties import property_types
+from molecule.model.document import Document
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import (

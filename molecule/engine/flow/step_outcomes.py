@@ -27,7 +27,8 @@ from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Batch, Document, Stored, nested_type, with_property_types
+from molecule.model.binary_properties import with_property_types
+from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass
 from molecule.model.field_types import (
     NO_TYPES,

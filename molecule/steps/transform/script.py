@@ -16,7 +16,8 @@ from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
 from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
-from molecule.model.document import Document, property_types, visible_properties
+from molecule.model.binary_properties import property_types, visible_properties
+from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.row_batches import Rows

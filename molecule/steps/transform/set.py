@@ -12,7 +12,8 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.model.document import Document, with_property_types
+from molecule.model.binary_properties import with_property_types
+from molecule.model.document import Document
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
