@@ -44,9 +44,10 @@ async def store_result(
         )
 
 
-def types_key(key: str) -> str:
+def types_key(key: str | bytes) -> str:
     """Return the key of a result's field types. Older nodes read only the result's own row."""
-    return f"types:{hashlib.sha256(key.encode()).hexdigest()}"
+    content = key.encode() if isinstance(key, str) else key  # MySQL stores keys as bytes.
+    return f"types:{hashlib.sha256(content).hexdigest()}"
 
 
 async def find_result(dialect: Dialect, connection: "AsyncConnection", key: str) -> Any:

@@ -4,7 +4,6 @@ A cache is a prefix of an append-only log. An older version therefore stays read
 a checkpoint stores only the new entries.
 """
 
-import threading
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -17,7 +16,6 @@ from molecule.model.type_inheritance import TypeSource, has_types
 
 Key = tuple[str, ...]
 _NO_ID: Final = DocumentId("")
-_INDEXING: Final = threading.Lock()
 _ENTRY_BYTES: Final = 200
 """Added to each document's size, so that the limit also bounds the number of tiny documents."""
 
@@ -46,20 +44,20 @@ class CacheLog:
         """The position of the entry that removed each addition. A removal also lists itself."""
         self.cleared: dict[tuple[str, Key | None], tuple[int, int]] = {}
         """For a key's latest removal: its position, and how many additions lookups can skip."""
-        self._binary_values: TypeSource | None = None
+        self._binary_values, self._has_binary = TypeSource(None, NO_TYPES), False
         self._examined = 0
         for entry in entries:
             self.append(entry)
 
     def binary_values(self) -> TypeSource | None:
         """Return the bytes in the entries, by which those in a result of `$cached` are known."""
-        with _INDEXING:
-            for entry in self.entries[self._examined :]:
-                if has_types(entry.value, types := unnest(binary_part(nest(entry.types)))):
-                    self._binary_values = self._binary_values or TypeSource(None, NO_TYPES)
-                    self._binary_values.add(entry.value, types)
-                self._examined += 1
-        return self._binary_values
+        count = len(self.entries)
+        for entry in self.entries[self._examined : count]:  # A race only adds an entry twice.
+            if has_types(entry.value, types := unnest(binary_part(nest(entry.types)))):
+                self._binary_values.add(entry.value, types)
+                self._has_binary = True
+        self._examined = count
+        return self._binary_values if self._has_binary else None
 
     def append(self, entry: Document) -> None:
         """Append an addition, or a removal, whose value lists the positions that it removes."""

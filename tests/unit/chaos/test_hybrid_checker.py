@@ -93,11 +93,13 @@ def test_a_run_that_shows_too_little_is_inconclusive(evidence):
 
 
 async def test_overlapping_deployments_commit_in_the_order_that_the_checker_expects():
-    committed, delays_s = [], iter([0.01, 0])
+    committed, released = [], asyncio.Event()
 
     class SlowFirstApply(Load):
         async def request(self, *_, json, params):
-            await asyncio.sleep(next(delays_s))
+            if evidence.deployments == 1:
+                asyncio.get_running_loop().call_soon(released.set)
+                await released.wait()
             committed.append(json["files"]["processes/local.yaml"])
 
     hybrid, evidence = SimpleNamespace(hub=None, sites={}), Evidence(0)
