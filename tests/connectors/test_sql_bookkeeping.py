@@ -95,6 +95,15 @@ async def test_old_keys_are_deleted_and_their_effects_never_repeat(client):
     assert await count(client, "t") == 6
 
 
+async def test_the_types_of_a_stored_result_expire_with_it(database, client):
+    await database[1]("ALTER TABLE t ADD COLUMN due date")
+    fields = {"table": "t", "exactly_once": True, "returning": ["due"]}
+    await step(client, "insert", {"id": 1, "due": "2026-01-02"}, key=key_of(days_ago=500), **fields)
+    assert await count(client, "molecule_answers") == 2
+    await insert(client, 2, key_of(days_ago=0, cleans_up=True))
+    assert await count(client, "molecule_answers") == 1 + 1, "one row records the deletion"
+
+
 async def test_a_query_stops_fetching_at_rows_max(database, client):
     await step(client, "insert", [{"id": number} for number in range(2000)], table="t")
     async with refused("more than 10000 rows", ErrorClass.LIMIT):
