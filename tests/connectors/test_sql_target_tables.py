@@ -175,3 +175,12 @@ async def test_base64_text_for_a_binary_column_causes_a_warning(db, shape):
         assert "warning" not in await detail(client, "insert", shape({"id": 2, "photo": "text"}))
         warned = await detail(client, "insert", shape({"id": 2, "photo": "/9g="}))
     assert warned.endswith("to store its bytes, add `types: {photo: binary}` to a map")
+
+
+@pytest.mark.parametrize("count", [3, 30, 3_000])
+async def test_the_warning_for_one_row_reaches_the_timeline(db, count):
+    await db.run(f"ALTER TABLE t ADD photo {'bytea' if 'postgres' in db.settings else 'blob'}")
+    given = [{"id": n, "photo": "/9g=" if n == 1 else None} for n in range(count)]
+    load = db.load("type: sql.insert, table: t", given)
+    await load.outcome()
+    assert "looks like base64" in load.node.timeline[-1].detail

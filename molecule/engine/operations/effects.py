@@ -79,6 +79,7 @@ from molecule.model.records.journal import Kind
 from molecule.model.runtime.execution_states import WaitReason
 
 _DETAIL_LENGTH_MAX = 1_000
+_WARNING = "; warning: "
 
 
 def proceed(run: Run, frame: Effects) -> None:
@@ -286,11 +287,7 @@ def _resolve_after_restore(run: Run, frame: Effects) -> None:
 def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     """Handle a successful reply from the target system."""
     frame.duration_us += event.duration_us
-    if frame.batching is None or not frame.detail:
-        frame.detail = event.reply.detail
-    elif frame.batching.span and event.reply.detail not in frame.detail:
-        # Only one batch of a load reports that it created the table or added a column.
-        frame.detail = f"{event.reply.detail}; {frame.detail}"[:_DETAIL_LENGTH_MAX]
+    _record_detail(frame, event.reply.detail)
     run.quoted.update(event.quoted)
     for key in event.reply.cluster_effects:
         run.confirm(key, "sent")
@@ -358,6 +355,20 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         _finish_located(run, frame, event.reply)
     else:
         _finish_with_values(run, frame, values, event.reply.types)
+
+
+def _record_detail(frame: Effects, detail: str) -> None:
+    """Choose the step's text for the timeline, in which a warning outlasts later replies."""
+    if frame.detail and frame.batching is not None and frame.batching.span:
+        # Only one batch of a load reports that it created the table or added a column.
+        if detail not in frame.detail:
+            frame.detail = f"{detail}; {frame.detail}"[:_DETAIL_LENGTH_MAX]
+    elif (
+        _WARNING in detail
+        or not frame.detail
+        or (frame.batching is None and _WARNING not in frame.detail)
+    ):
+        frame.detail = detail
 
 
 def _finish_joint(run: Run, frame: Effects, reply: JointReply) -> None:
