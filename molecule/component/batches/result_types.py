@@ -51,7 +51,7 @@ def mapped_types(
         declared = result_type(expression, document, result.get(name, NOTHING), names)
         if declared := declared if name == key else list_type(declared):
             types[name] = declared
-    return types or NO_TYPES
+    return types  # Even if it is empty, because `NO_TYPES` would let the output inherit types.
 
 
 def value_types(expression: Expression, document: Document, value: Any, names: Names) -> FieldTypes:
