@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
+from molecule.definition.process import language_versions, parser
 from molecule.definition.process import options as process_options
-from molecule.definition.process import parser
 from molecule.definition.process.model import OnError, WhenEmpty
 from molecule.model.effect import Effect
 from molecule.model.naming.credential_references import REFERENCE_PATTERN
@@ -234,8 +234,8 @@ def process_schema(registry: Registry) -> Schema:
     triggers = {name: _component_schema(entry) for name, entry in sorted(registry.triggers.items())}
     properties: dict[str, Schema] = {
         "molecule": {
-            "const": parser.LANGUAGE_VERSION,
-            "description": "The version of the process language.",
+            "enum": list(language_versions.RELEASES),
+            "description": "The version of the process language, which selects defaults.",
         },
         "process": {
             "type": "string",

@@ -16,6 +16,7 @@ from molecule.component.contract import Request
 from molecule.component.json_schema import Schema
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
+from molecule.definition.process.language_versions import OmittedSetting
 from molecule.expression.expression import Expression, Expressions
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
@@ -411,6 +412,8 @@ class ProcessDefinition:
     """False if no `try` in the process has `retries`."""
     rereads: RereadPlan = field(default_factory=RereadPlan)
     flow: RecordFlow = field(default_factory=RecordFlow)
+    omitted_settings: tuple[OmittedSetting, ...] = ()
+    """The settings that the language version decided, including those of called processes."""
 
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""

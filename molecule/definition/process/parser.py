@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from molecule import __version__
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.registry import Registry
@@ -28,6 +29,7 @@ from molecule.definition.process.checks import (
     spread_checks,
     volatile_checks,
 )
+from molecule.definition.process.language_versions import LATEST, FileDefaults, declared_version
 from molecule.definition.process.model import (
     Options,
     ProcessDefinition,
@@ -35,7 +37,7 @@ from molecule.definition.process.model import (
     StepNode,
     TriggerNode,
 )
-from molecule.definition.process.options import read_options
+from molecule.definition.process.options import OPTION_NAMES, read_options
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
 from molecule.definition.process.subprocess_calls import ProcessIndex
@@ -46,7 +48,6 @@ from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.errors import Finding, UnknownComponent
 from molecule.model.naming.ids import ProcessName
 
-LANGUAGE_VERSION: Final = 1
 PROCESS_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 TOP_LEVEL_FIELDS: Final = (
     "molecule",
@@ -80,19 +81,22 @@ def parse_process(
     tables: Collection[str] | None = None,
     processes: ProcessIndex | None = None,
     files: Mapping[str, bytes] | None = None,
+    is_pinned: bool = False,
 ) -> ParseResult:
     """Parse one process file.
 
     `connections` (name to connector type) and `tables` are those that the repository defines. If
     they are None, references are not checked. `processes` are the processes that this one may call.
-    `files` are the repository's files, in which XSD schemas are looked up.
+    `files` are the repository's files, in which XSD schemas are looked up. With `is_pinned`, the
+    process gets the defaults of release 0.5.0.
     """
     findings = Findings(file, limit=limits.findings_max)
     definition = None
     root = load(content, findings, limits)
     if root is not None:
         reader = ValueReader(findings, registry.expressions, limits, tables, files)
-        steps = StepParser(reader, registry, file, connections)
+        defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
+        steps = StepParser(reader, registry, file, connections, defaults)
         steps.processes = processes or steps.processes
         definition = _ProcessParser(root, reader, steps).read()
     if definition is not None and not findings.errors:
@@ -116,12 +120,12 @@ class _ProcessParser:
         self._check_language_version()
         name = self._name()
         trigger = self._trigger()
-        options = read_options(self.root.items.get("options"), self.reader)
-        if (
-            trigger is not None
-            and trigger.type == subprocess_calls.CALLED_TRIGGER
-            and "options" in self.root.items
-        ):
+        is_called = trigger is not None and trigger.type == subprocess_calls.CALLED_TRIGGER
+        filled = self.steps.defaults.fill(
+            self.root, "options", "", () if is_called else OPTION_NAMES
+        )
+        options = read_options(filled.items.get("options"), self.reader)
+        if is_called and "options" in self.root.items:
             what = "a called process cannot have options"
             self.reader.report(
                 self.root.items["options"],
@@ -139,18 +143,14 @@ class _ProcessParser:
         is_batch = trigger is not None and trigger.batches_messages
         steps = self.steps.steps(field_node, "steps", StepScope(message_batch=is_batch))
         if is_batch:
-            message_batches.check(self.root, self.reader, options, steps)
-        compensation.check_options(self.root, self.reader, options, steps)
-        _check_collect(self.root, self.reader, options, steps)
-        spread_checks.check(
-            self.root, self.reader, options=options, steps=steps, file=self.steps.file
-        )
-        fast_failover.check(self.root, self.reader, options=options, trigger=trigger, steps=steps)
-        replication_checks.check(
-            self.root, self.reader, options=options, trigger=trigger, steps=steps
-        )
+            message_batches.check(filled, self.reader, options, steps)
+        compensation.check_options(filled, self.reader, options, steps)
+        _check_collect(filled, self.reader, options, steps)
+        spread_checks.check(filled, self.reader, options=options, steps=steps, file=self.steps.file)
+        fast_failover.check(filled, self.reader, options=options, trigger=trigger, steps=steps)
+        replication_checks.check(filled, self.reader, options=options, trigger=trigger, steps=steps)
         volatile_checks.check(
-            self.root,
+            filled,
             self.reader,
             options=options,
             trigger=trigger,
@@ -159,7 +159,7 @@ class _ProcessParser:
         )
         if trigger is None:
             return None
-        replacement_checks.check(self.root, self.reader, trigger, steps)
+        replacement_checks.check(filled, self.reader, trigger, steps)
         row_reports.connect(trigger, steps)
         return ProcessDefinition(
             ProcessName(name),
@@ -176,6 +176,7 @@ class _ProcessParser:
             reads_environment="environment" in self.reader.engine.read,
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
             schemas=tuple(self.reader.schemas.values()),
+            omitted_settings=tuple(dict.fromkeys(self.steps.defaults.omitted)),
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
             state=variables.read(
@@ -185,10 +186,16 @@ class _ProcessParser:
 
     def _check_language_version(self) -> None:
         field_node = self.root.items.get("molecule")
-        hint = f"set `molecule: {LANGUAGE_VERSION}`"
+        hint = f"set `molecule: {LATEST}`"
         if field_node is None:
             self.reader.report(self.root, "molecule", "the language version is missing", hint)
-        elif field_node.value != LANGUAGE_VERSION or isinstance(field_node.value, bool):
+        elif isinstance(field_node.value, int) and field_node.value > LATEST:
+            what = (
+                f"language version {field_node.text} needs a release of Molecule later than "
+                f"{__version__}, which reads versions up to {LATEST}"
+            )
+            self.reader.report(field_node, "molecule", what, f"upgrade Molecule, or {hint}")
+        elif declared_version(self.root) is None:
             self.reader.report(
                 field_node, "molecule", f"unsupported language version {field_node.text}", hint
             )
@@ -250,6 +257,7 @@ class _ProcessParser:
         self.reader.reject_unknown_fields(
             node, allowed, "trigger", former=former_names(spec.fields)
         )
+        node = self.steps.defaults.fill(node, "trigger", type_, spec.fields)
         connection = None
         if spec.connection or spec.may_name:
             connection = self.steps.connection(node, component, "trigger", spec.may_name)

@@ -18,6 +18,7 @@ from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
 from molecule.definition.process import compensation, guard_steps
 from molecule.definition.process.common_step_fields import COMMON_FIELDS, CommonFieldReader
+from molecule.definition.process.language_versions import FileDefaults
 from molecule.definition.process.model import (
     Output,
     OutputMode,
@@ -65,6 +66,7 @@ class StepParser:
     file: str
     connections: Mapping[str, str] | None
     """The connector type of each connection, by name. If None, names are not checked."""
+    defaults: FileDefaults
     ids: dict[str, int] = field(default_factory=dict)
     used_connections: set[str] = field(default_factory=set)
     used_tables: set[str] = field(default_factory=set)
@@ -206,6 +208,7 @@ class StepParser:
         if component is None or not isinstance(component.spec, Spec):
             return None
         spec = component.spec
+        node = self.defaults.fill(node, "step", component.type, (*COMMON_FIELDS, *spec.fields))
         path = f"{scope.path}/{id_}" if scope.path else id_
         fields = CommonFieldReader(self.reader, node, where)
         self._check_fields(node, spec, where, scope)
@@ -445,7 +448,13 @@ class StepParser:
         file, root = self.processes.by_name()[name]
         # A called process has its own step IDs and findings.
         findings = Findings(file, limit=1)
-        inner = replace(self, reader=replace(self.reader, findings=findings), file=file, ids={})
+        inner = replace(
+            self,
+            reader=replace(self.reader, findings=findings),
+            file=file,
+            defaults=self.defaults.for_called(file, root),
+            ids={},
+        )
         paths = parse_called(root, inner.reader, inner.steps, scope.for_called_process())
         if findings.errors:
             message = f"the called process {name} has errors"

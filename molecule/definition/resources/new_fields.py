@@ -92,6 +92,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("try", "retries"): 8,
     ("validate", "fields"): 9,
     ("script", "language"): 8,
+    ("processes", "molecule=*2*"): 10,
     ("processes", "options.deadline.every"): 9,
     ("processes", "variables"): 8,
     ("singer", "each_run"): 9,

@@ -189,6 +189,7 @@ def parse_definition(
         registry or installed_components(),
         Limits(),
         processes=ProcessIndex(called, Limits()),
+        is_pinned=True,  # A snippet names no language version, so it keeps its released defaults.
     )
     if parsed.definition is None:
         raise _invalid(parsed.findings)

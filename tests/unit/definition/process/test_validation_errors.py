@@ -8,7 +8,7 @@ from molecule.model.alerting.deadline import Deadline
 from tests.unit.definition.builders import assert_valid, format_findings, parse, with_steps
 
 FULL_OF_FAULTS = """\
-molecule: 2
+molecule: 0
 process: Late Flights
 desciption: a slip
 trigger: {type: file.wach, connection: inbox}
@@ -41,7 +41,7 @@ steps:
 
 # As a designer reads them.
 ALL_ITS_FAULTS = """\
-p.yaml:1:11 molecule: unsupported language version 2 (set `molecule: 1`)
+p.yaml:1:11 molecule: unsupported language version 0 (set `molecule: 2`)
 p.yaml:2:10 process: 'Late Flights' is not a valid process name (use at most 63 of a-z, 0-9 and -, with no hyphen at either end)
 p.yaml:3:1 desciption: unknown field desciption (did you mean description?)
 p.yaml:4:17 trigger.type: unknown trigger type file.wach (did you mean file.watch?)
