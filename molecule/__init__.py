@@ -1,6 +1,6 @@
 """Molecule: a clustered integration runtime. Start reading at `docs/architecture.md`."""
 
-__version__ = "0.5.0.dev0"
+__version__ = "0.6.0.dev0"
 
 TYPE_CHECKING = False  # Type checkers treat this name as true, and `typing` is slow to import.
 if TYPE_CHECKING:
