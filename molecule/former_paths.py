@@ -1,0 +1,51 @@
+"""Keep the import paths that modules had in earlier releases.
+
+A former path leads to the same module as the current one, so no class or component exists twice.
+Every process imports this file, which therefore imports nothing that is slow to load.
+"""
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+MOVED: dict[str, str] = {}
+"""The current name of each moved module or package, below `molecule`."""
+
+
+class FormerPathImporter:
+    """An import hook that finds and loads modules by their former paths."""
+
+    def find_spec(self, name: str, *_arguments: object, **_options: object) -> ModuleSpec | None:
+        """Return a spec if `name` is a former path."""
+        if not name.startswith("molecule."):
+            return None
+        current = current_name(name)
+        if current is None:
+            return None
+        from importlib.util import find_spec
+
+        if find_spec(current) is None:
+            return None
+        # Deriving from `importlib.abc.Loader` would import `importlib.resources`.
+        return ModuleSpec(name, self, loader_state=current)  # type: ignore[arg-type]
+
+    def create_module(self, _spec: ModuleSpec) -> None:
+        """Let the import system create a placeholder."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Replace the placeholder with the current module."""
+        sys.modules[module.__name__] = import_module(module.__dict__["__spec__"].loader_state)
+
+
+def current_name(name: str) -> str | None:
+    """Return the current name of a module, or None if neither it nor its package has moved."""
+    short = former = name.removeprefix("molecule.")
+    while former and former not in MOVED:
+        former = former.rpartition(".")[0]
+    return f"molecule.{MOVED[former]}{short.removeprefix(former)}" if former else None
+
+
+def install() -> None:
+    """Add the hook. It is first, because Python would load a moved package's files again."""
+    sys.meta_path.insert(0, FormerPathImporter())
