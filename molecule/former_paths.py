@@ -9,7 +9,14 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
-MOVED: dict[str, str] = {}
+MOVED: dict[str, str] = {
+    "component.formats": "formats",
+    "component.codecs": "formats.codecs",
+    "component.schemas": "formats.schemas",
+    "component.json_schema": "formats.schemas.json_schema",
+    "component.reported_rows": "formats.reported_rows",
+    "component.streaming_split": "formats.streaming_split",
+}
 """The current name of each moved module or package, below `molecule`."""
 
 

@@ -15,11 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Table
-from molecule.component.formats import records_function
-from molecule.component.formats.xml.schema import XmlSchema
-from molecule.component.formats.xml.stylesheet import Stylesheet
 from molecule.component.imported_api import IMPORTED_CONNECTORS
-from molecule.component.json_schema import NAMED_SCHEMAS, Schema
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.imported import packaging
@@ -62,6 +58,10 @@ from molecule.expression.decimal_functions import NEWER_FUNCTIONS
 from molecule.expression.script_function import JAVASCRIPT
 from molecule.expression.state.shared_state import VARIABLES_FEATURE
 from molecule.expression.table_function import TABLE_FUNCTION, TableFunction
+from molecule.formats import records_function
+from molecule.formats.schemas.json_schema import NAMED_SCHEMAS, Schema
+from molecule.formats.xml.schema import XmlSchema
+from molecule.formats.xml.stylesheet import Stylesheet
 from molecule.model.errors import DamagedData, Finding, InvalidInput, InvalidProcess
 from molecule.model.naming.ids import VersionId
 from molecule.model.settings.connection_gate_policy import GatePolicy

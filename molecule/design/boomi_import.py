@@ -9,9 +9,9 @@ from molecule.boomi import dependencies, export_reader, repository, yaml_layout
 from molecule.boomi.export_reader import ExportError
 from molecule.boomi.verification import assessment, report
 from molecule.boomi.verification.execution_documents import read_within
-from molecule.component.formats.records import UnreadableInput
-from molecule.component.formats.zip_archives import zip_members
 from molecule.design.task_input import TaskInput
+from molecule.formats.records import UnreadableInput
+from molecule.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidInput
 from molecule.model.migration_assessment import Assessment
 

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from molecule.component import time_limit
-from molecule.component.formats.preview import Preview, Settings, Source, read_values
-from molecule.component.formats.records import UnreadableInput
-from molecule.component.schemas.schema_files import load_named
 from molecule.design.bounded_samples import Budget, Sample
 from molecule.design.task_input import TaskInput
+from molecule.formats.preview import Preview, Settings, Source, read_values
+from molecule.formats.records import UnreadableInput
+from molecule.formats.schemas.schema_files import load_named
 from molecule.model.errors import InvalidInput, StepError
 
 _CHUNK_BYTES: Final = 256 * 1024

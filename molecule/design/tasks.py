@@ -13,7 +13,6 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.json_schema import Schema
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.design import (
@@ -30,6 +29,7 @@ from molecule.design.live import connection_checks, connections, step_runs, trig
 from molecule.design.live.connections import LiveHandler, LiveServices
 from molecule.design.schemas import handlers as schemas
 from molecule.design.task_input import TaskInput
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.design_tasks import Task
 from molecule.model.encoding import lossless_json
 from molecule.wire.v1 import worker_pb2 as w

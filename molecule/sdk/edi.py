@@ -7,15 +7,15 @@ from molecule.component.clients.connection_choice import (
     chosen_client,
 )
 from molecule.component.contract import ClusterClient, FailedRecord, TableChange
-from molecule.component.formats.edi.envelopes import Defect, Envelope, read_envelopes
-from molecule.component.formats.edi.layout import parse_edi_layout
-from molecule.component.formats.edi.messages.model import Problem, Violation, describe_violations
-from molecule.component.formats.edi.messages.named import is_loaded, message_schema, overridden
-from molecule.component.formats.edi.messages.reader import read_message
-from molecule.component.formats.edi.messages.writer import write_messages
-from molecule.component.formats.edi.segments import element_value, flatten
-from molecule.component.formats.edi.writing import format_edi, format_ta1
-from molecule.component.json_schema import Schema
+from molecule.formats.edi.envelopes import Defect, Envelope, read_envelopes
+from molecule.formats.edi.layout import parse_edi_layout
+from molecule.formats.edi.messages.model import Problem, Violation, describe_violations
+from molecule.formats.edi.messages.named import is_loaded, message_schema, overridden
+from molecule.formats.edi.messages.reader import read_message
+from molecule.formats.edi.messages.writer import write_messages
+from molecule.formats.edi.segments import element_value, flatten
+from molecule.formats.edi.writing import format_edi, format_ta1
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.field_types import shared_fields
 from molecule.model.runtime.edi_exchanges import EXCHANGES_TABLE, Exchange, ExchangeState
 

@@ -17,17 +17,7 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any, Final, Literal
 
-from molecule.component.codecs.codec import Decode
-from molecule.component.codecs.errors import Misfit, Undecodable
 from molecule.component.config import Config
-from molecule.component.formats import records
-from molecule.component.formats.binary.layout import BINARY_FORMATS
-from molecule.component.formats.binary.messages import BinaryMessages
-from molecule.component.formats.decompression import decompress
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read_all
-from molecule.component.formats.schema_field import SCHEMA, schema_of
-from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     PER_MESSAGE,
@@ -40,6 +30,16 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.expression.names import Names
+from molecule.formats import records
+from molecule.formats.binary.layout import BINARY_FORMATS
+from molecule.formats.binary.messages import BinaryMessages
+from molecule.formats.codecs.codec import Decode
+from molecule.formats.codecs.errors import Misfit, Undecodable
+from molecule.formats.decompression import decompress
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read_all
+from molecule.formats.schema_field import SCHEMA, schema_of
+from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.encoding.trace_context import HEADER

@@ -20,11 +20,11 @@ import uvloop
 import molecule
 from molecule import kernel_calls
 from molecule.component import registry as registries
-from molecule.component.formats import reading
 from molecule.component.registry import Registry
 from molecule.config import Limits, NodeConfig
 from molecule.connectors.support.node_files import NODE
 from molecule.expression import engine_factory
+from molecule.formats import reading
 from molecule.model.errors import InvalidConfig, MoleculeError
 from molecule.rpc.local import frames, worker_client
 from molecule.rpc.message_queue import MessageQueue

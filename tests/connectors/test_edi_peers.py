@@ -6,9 +6,9 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from molecule.component.schemas import schema_files
 from molecule.design.schemas.importing import import_files
 from molecule.design.schemas.inputs import ImportRequest
+from molecule.formats.schemas import schema_files
 from tests.connectors import programs
 from tests.connectors.as2.stations import OPEN, station
 from tests.connectors.as2.test_exchange import until

@@ -8,7 +8,7 @@ from molecule.model.errors import StepError
 from molecule.sdk import TRIGGER_PROPERTY
 from tests.components.builders import REGISTRY
 from tests.connectors.test_edi import Shop, edifact, functional, x12
-from tests.unit.component.formats.test_edi_messages import BEG, INVOICE, PO1, SAMPLES
+from tests.unit.formats.test_edi_messages import BEG, INVOICE, PO1, SAMPLES
 
 ORDER = BEG + PO1
 

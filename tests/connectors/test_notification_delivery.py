@@ -12,10 +12,10 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from molecule.cluster.rules.reporting import notification_codec
-from molecule.component.json_schema import Schema
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import package
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.notifications import Notification
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache

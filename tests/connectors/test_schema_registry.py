@@ -16,11 +16,11 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import SerializationContext
 from google.protobuf.message_factory import GetMessageClass
 
-from molecule.component.schemas.schema_files import load_named
 from molecule.config import Limits
 from molecule.connectors.kafka.connector import Kafka
 from molecule.connectors.kafka.producer import Message
 from molecule.definition.process.parser import parse_process
+from molecule.formats.schemas.schema_files import load_named
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.builders import REGISTRY, a_call, a_client, a_context, a_document

@@ -2,16 +2,16 @@
 
 from typing import Any
 
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions
-from molecule.component.formats.writing import write
-from molecule.component.json_schema import Schema
-from molecule.component.schemas.schema_files import load_named
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import ReadOptions
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.schema_files import load_named
+from molecule.formats.writing import write
 from molecule.sdk.testing import installed_components
 
 ITEM = """

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from molecule.component.streaming_split import PartReader, Parts
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
@@ -11,6 +10,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ReadParts
 from molecule.engine.state.document_lists import reference_of
+from molecule.formats.streaming_split import PartReader, Parts
 from molecule.model.document import Document, Stored
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import Digest

@@ -6,7 +6,7 @@ import orjson
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.component import streaming_split
+from molecule.formats import streaming_split
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents

@@ -3,11 +3,11 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions, Record, UnreadableInput
-from molecule.component.formats.resumable_reading import Mark, ResumableRecords
-from molecule.component.formats.writing import write
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import ReadOptions, Record, UnreadableInput
+from molecule.formats.resumable_reading import Mark, ResumableRecords
+from molecule.formats.writing import write
 
 DELIMITER = st.sampled_from(",;\t|")
 CHARSET = st.sampled_from(["utf-8", "utf-16", "windows-1252"])

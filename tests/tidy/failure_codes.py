@@ -16,6 +16,7 @@ PACKAGES = (
     "molecule/steps",
     "molecule/connectors",
     "molecule/component",
+    "molecule/formats",
     "molecule/engine",
     "molecule/cluster",
     "molecule/worker",

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import FORMATS, ReadOptions, Record
-from molecule.component.formats.writing import write
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import FORMATS, ReadOptions, Record
+from molecule.formats.writing import write
 from tests.components.builders import a_context, a_document, a_step
 from tests.tidy.source import ROOT
 

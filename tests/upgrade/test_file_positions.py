@@ -10,12 +10,12 @@ from pathlib import Path
 import openpyxl
 import pytest
 
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions, Record
-from molecule.component.formats.resumable_reading import Mark
-from molecule.component.streaming_split import Cursor, PartReader
 from molecule.engine.checkpoints.stream_codec import records_to_reread
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import ReadOptions, Record
+from molecule.formats.resumable_reading import Mark
+from molecule.formats.streaming_split import Cursor, PartReader
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.watch import file_records

@@ -5,7 +5,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, Field
 
 from molecule.api.schemas.base_models import Body, Shape
-from molecule.component.formats.records import CHARSETS, COMPRESSIONS, FORMATS
+from molecule.formats.records import CHARSETS, COMPRESSIONS, FORMATS
 
 EnvironmentName = Annotated[str, Field(pattern=r"^[^/\\\x00-\x1f]*$", max_length=256)]
 

@@ -11,8 +11,8 @@ from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
-from molecule.component.formats.delimited.layout import CsvLayout
-from molecule.component.formats.delimited.writing import format_csv
+from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.delimited.writing import format_csv
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Unavailable
 from molecule.scratch_files import EncryptedFile, FileHandle

@@ -20,9 +20,9 @@ from molecule.api.http.problem_details import UnsupportedMediaType
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.ingress import multipart
 from molecule.api.middleware.session_cookie import CSRF_HEADER, without_api_cookies
-from molecule.component.formats.text_input import marked_charset
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.formats.text_input import marked_charset
 from molecule.model.document import Document
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput

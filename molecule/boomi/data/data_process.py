@@ -23,7 +23,7 @@ from molecule.boomi.translation import (
     refuse_other_options,
 )
 from molecule.boomi.values import Values, template
-from molecule.component.formats.text_encoding import CHARSETS
+from molecule.formats.text_encoding import CHARSETS
 
 _ACCEPTS_JSON: Final = frozenset(
     {"Search/Replace", "PGP Encrypt", "Zip", "Base64 Encode", "Character Encode"}

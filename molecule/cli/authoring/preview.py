@@ -12,15 +12,15 @@ from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.component.formats.preview import Preview, Settings, Source, read_values
-from molecule.component.formats.records import (
+from molecule.formats.preview import Preview, Settings, Source, read_values
+from molecule.formats.records import (
     CHARSETS,
     COMPRESSIONS,
     FORMATS,
     UnreadableInput,
 )
-from molecule.component.json_schema import Schema
-from molecule.component.schemas.schema_files import load_named
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.schema_files import load_named
 from molecule.model.errors import InvalidConfig, StepError
 
 _CHUNK_BYTES: Final = 256 * 1024

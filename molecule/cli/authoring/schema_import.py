@@ -12,10 +12,10 @@ from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
-from molecule.component.schemas import schema_files, shape_limits
-from molecule.component.schemas.sources import FOLDER
 from molecule.design.schemas import importing, table_columns
 from molecule.design.schemas.inputs import ImportRequest
+from molecule.formats.schemas import schema_files, shape_limits
+from molecule.formats.schemas.sources import FOLDER
 from molecule.model.errors import InvalidConfig
 
 Folder = Annotated[

@@ -12,13 +12,13 @@ from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
-from molecule.component.formats.preview import Preview, Settings, Source, read_values
-from molecule.component.formats.records import UnreadableInput
 from molecule.component.registry import discover
-from molecule.component.schemas import field_lists, schema_files
-from molecule.component.schemas.schema_files import NamedSchema
 from molecule.definition import package
 from molecule.definition.imported import file_writer
+from molecule.formats.preview import Preview, Settings, Source, read_values
+from molecule.formats.records import UnreadableInput
+from molecule.formats.schemas import field_lists, schema_files
+from molecule.formats.schemas.schema_files import NamedSchema
 from molecule.model.errors import InvalidConfig, StepError
 
 app = App(name="schema", help="Import, list, show and check the schemas of a repository.")

@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from molecule.component.formats.delimited.layout import CsvLayout
-from molecule.component.formats.delimited.writing import format_csv
 from molecule.connectors.file import existing_files
 from molecule.connectors.file.directories import PinnedFolder, open_no_follow, rename_no_replace
 from molecule.expression.expression import data_error
+from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.delimited.writing import format_csv
 
 _HEADER_BYTES_MAX: Final = 64 << 10
 

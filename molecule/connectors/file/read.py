@@ -22,9 +22,21 @@ from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.failed_records import FailedRecordList
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import failed_record, read_all, record_facts
-from molecule.component.formats.records import (
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.connector import (
+    FILE_BYTES_DEFAULT,
+    File,
+    SizeLimits,
+    as_step_error,
+    check_name,
+    open_regular_file,
+)
+from molecule.connectors.file.path_style import PathStyle
+from molecule.expression.expression import data_error
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import failed_record, read_all, record_facts
+from molecule.formats.records import (
     CHARSETS,
     COMPRESSIONS,
     FORMATS,
@@ -37,22 +49,10 @@ from molecule.component.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
-from molecule.component.formats.schema_field import SCHEMA, record_schema, schema_of
-from molecule.component.formats.streaming.long_files import read_guarded, read_long
-from molecule.component.formats.zip_archives import MEMBERS, members_pattern
-from molecule.component.registry import operation
-from molecule.component.reported_rows import ROW_FORMATS, FileRows, LocatedReply
-from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.file.connector import (
-    FILE_BYTES_DEFAULT,
-    File,
-    SizeLimits,
-    as_step_error,
-    check_name,
-    open_regular_file,
-)
-from molecule.connectors.file.path_style import PathStyle
-from molecule.expression.expression import data_error
+from molecule.formats.reported_rows import ROW_FORMATS, FileRows, LocatedReply
+from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
+from molecule.formats.streaming.long_files import read_guarded, read_long
+from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

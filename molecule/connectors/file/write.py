@@ -20,10 +20,6 @@ from molecule.component.file_path_conflicts import (
     FileOutput,
     fails_on_same_path,
 )
-from molecule.component.formats import writing
-from molecule.component.formats.layouts import CsvLayout, read_layout
-from molecule.component.formats.records import CHARSETS, FORMATS
-from molecule.component.formats.schema_field import SCHEMA, record_shape, schema_of
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file import csv_appends, existing_files, leftovers
@@ -36,6 +32,10 @@ from molecule.connectors.file.directories import (
 )
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
+from molecule.formats import writing
+from molecule.formats.layouts import CsvLayout, read_layout
+from molecule.formats.records import CHARSETS, FORMATS
+from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
 from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

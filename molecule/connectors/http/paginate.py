@@ -19,8 +19,6 @@ import orjson
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
 from molecule.component.failed_records import BAD_RECORD
-from molecule.component.formats.schema_field import record_schema, schema_of
-from molecule.component.json_schema import Schema
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http import body_errors
@@ -38,6 +36,8 @@ from molecule.connectors.http.request_bodies import BodyEncoder
 from molecule.connectors.http.response_bodies import parse_body_async
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
+from molecule.formats.schema_field import record_schema, schema_of
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

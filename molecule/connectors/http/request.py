@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.schema_field import schema_of
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http import body_errors, request_bodies
@@ -24,6 +23,7 @@ from molecule.connectors.http.response_bodies import (
     parse_body,
     parse_body_async,
 )
+from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

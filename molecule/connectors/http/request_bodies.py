@@ -13,15 +13,15 @@ from urllib.parse import urlencode
 import orjson
 
 from molecule.component.batches.binary_fields import content_of, is_binary_media, with_all_bytes
-from molecule.component.formats import writing
-from molecule.component.formats.layouts import read_layout
-from molecule.component.json_schema import Schema
 from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.connectors.http.parameters import flatten
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
+from molecule.formats import writing
+from molecule.formats.layouts import read_layout
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document, Stored
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
@@ -67,7 +67,7 @@ class BodyEncoder:
         header = headers.get(name) or (_XML if is_xml else _default_type(value, document))
         declared = ContentType.parse(header)
         if self._schema is not None:
-            from molecule.component.formats.typed.writing import conform_value
+            from molecule.formats.typed.writing import conform_value
 
             is_written = declared.is_xml or declared.media_type == "text/csv"
             if not (is_written and isinstance(value, dict | list)):

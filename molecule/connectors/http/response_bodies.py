@@ -5,13 +5,13 @@ import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.formats.bodies import decode_body, format_of
-from molecule.component.formats.reading import parse_json
-from molecule.component.formats.records import UnreadableInput
-from molecule.component.formats.text_input import marked_charset
-from molecule.component.json_schema import Schema
 from molecule.connectors.http.content_types import ContentType
 from molecule.expression.expression import data_error
+from molecule.formats.bodies import decode_body, format_of
+from molecule.formats.reading import parse_json
+from molecule.formats.records import UnreadableInput
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.text_input import marked_charset
 from molecule.model import error_text
 from molecule.model.field_types import FieldTypes
 
@@ -47,7 +47,7 @@ async def parse_body_async(
 
 def conform_body(body: Any, headers: Mapping[str, str], schema: Schema) -> tuple[Any, FieldTypes]:
     """Conform a result of `parse_body`, which leaves XML and CSV unparsed. Raises `StepError`."""
-    from molecule.component.formats.typed.writing import conform_value
+    from molecule.formats.typed.writing import conform_value
 
     format_ = format_of(headers.get("content-type", ""))
     if format_ in ("", "json") or not isinstance(body, str | bytes):

@@ -3,8 +3,8 @@
 from typing import Final
 
 from molecule.component.config import Config
-from molecule.component.json_schema import Schema
 from molecule.component.spec import Field
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 
 KEY_FIELDS: Final = {

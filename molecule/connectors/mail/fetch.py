@@ -5,7 +5,6 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.records import UnreadableInput
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.mail import mime
@@ -13,6 +12,7 @@ from molecule.connectors.mail.connector import Mail
 from molecule.connectors.mail.imap import FetchedMail
 from molecule.connectors.support import target_errors
 from molecule.expression.expression import data_error
+from molecule.formats.records import UnreadableInput
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError

@@ -24,8 +24,8 @@ from email.parser import BytesParser
 from email.utils import format_datetime, getaddresses, parsedate_to_datetime
 from typing import Any, Final
 
-from molecule.component.formats.records import UnreadableInput
 from molecule.expression.expression import data_error
+from molecule.formats.records import UnreadableInput
 
 # 7-bit content passes through every server unchanged.
 _POLICY: Final = policy.SMTP.clone(cte_type="7bit")

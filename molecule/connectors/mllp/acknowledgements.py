@@ -8,15 +8,15 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
-from molecule.component.formats.hl7.layout import Hl7Layout
-from molecule.component.formats.hl7.segments import (
+from molecule.formats.hl7.layout import Hl7Layout
+from molecule.formats.hl7.segments import (
     InvalidHl7,
     Segment,
     declared_delimiters,
     parse_segment,
     text_at,
 )
-from molecule.component.formats.hl7.writing import hl7_bytes
+from molecule.formats.hl7.writing import hl7_bytes
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

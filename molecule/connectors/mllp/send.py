@@ -6,11 +6,6 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.hl7.layout import Hl7Layout
-from molecule.component.formats.hl7.segments import Segment, text_at
-from molecule.component.formats.hl7.writing import header_of, hl7_frame_content
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import CHARSETS, ReadOptions, Record, UnreadableInput
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.mllp.acknowledgements import (
@@ -24,6 +19,11 @@ from molecule.connectors.mllp.connector import Mllp
 from molecule.connectors.mllp.framing import Exchange
 from molecule.connectors.support.target_errors import no_answer
 from molecule.expression.expression import data_error
+from molecule.formats.hl7.layout import Hl7Layout
+from molecule.formats.hl7.segments import Segment, text_at
+from molecule.formats.hl7.writing import header_of, hl7_frame_content
+from molecule.formats.reading import read
+from molecule.formats.records import CHARSETS, ReadOptions, Record, UnreadableInput
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request
-from molecule.component.formats.records import MEDIA_TYPES
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.write import FIELDS, BaseWrite
 from molecule.connectors.object.connector import ObjectClient
+from molecule.formats.records import MEDIA_TYPES
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey

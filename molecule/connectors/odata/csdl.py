@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.component.formats.xml.names import import_etree
 from molecule.component.imported_api import SCHEMA_PREFIX, Unsupported
 from molecule.connectors.odata.values import ETAG, TYPE_NAMES
+from molecule.formats.xml.names import import_etree
 from molecule.model.errors import InvalidConfig, StepError
 
 SAP: Final = "{http://www.sap.com/Protocols/SAPData}"

@@ -6,10 +6,6 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
-from molecule.component.formats.xml.names import import_etree
-from molecule.component.formats.xml.xsd.layout import UNKNOWN
-from molecule.component.formats.xml.xsd.model import XSI, Particle
 from molecule.component.imported_api import Api, ApiOperation
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import client_status_error
@@ -21,6 +17,10 @@ from molecule.connectors.soap.faults import fault_error
 from molecule.connectors.soap.xsd.decoding import Decoder, as_map, to_xml
 from molecule.connectors.soap.xsd.encoding import Encoder
 from molecule.expression.expression import data_error
+from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
+from molecule.formats.xml.names import import_etree
+from molecule.formats.xml.xsd.layout import UNKNOWN
+from molecule.formats.xml.xsd.model import XSI, Particle
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

@@ -7,7 +7,7 @@ import uuid
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
-from molecule.component.formats.xml.names import import_etree
+from molecule.formats.xml.names import import_etree
 
 _ADDRESSING: Final = "http://www.w3.org/2005/08/addressing"
 _WSS: Final = "http://docs.oasis-open.org/wss/2004/01/oasis-200401-wss-"

@@ -5,8 +5,8 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, Final
 
-from molecule.component.formats.xml.xsd.model import Element
 from molecule.connectors.soap.xsd.decoding import Decoder, to_xml
+from molecule.formats.xml.xsd.model import Element
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 

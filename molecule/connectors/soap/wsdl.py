@@ -5,8 +5,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.component.formats.xml.documents import InvalidXml, parse_xml
-from molecule.component.formats.xml.xsd.model import (
+from molecule.connectors.soap.wsdl_documents import WSDL
+from molecule.formats.xml.documents import InvalidXml, parse_xml
+from molecule.formats.xml.xsd.model import (
     XS,
     ComplexType,
     Element,
@@ -15,9 +16,8 @@ from molecule.component.formats.xml.xsd.model import (
     local_name,
     qualify,
 )
-from molecule.component.formats.xml.xsd.schema_set import SchemaSet
-from molecule.component.formats.xml.xsd.simple_values import resolve_prefix
-from molecule.connectors.soap.wsdl_documents import WSDL
+from molecule.formats.xml.xsd.schema_set import SchemaSet
+from molecule.formats.xml.xsd.simple_values import resolve_prefix
 from molecule.model.errors import InvalidConfig
 
 SOAP_12: Final = "http://www.w3.org/2003/05/soap-envelope"

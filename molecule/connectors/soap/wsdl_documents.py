@@ -7,11 +7,11 @@ import posixpath
 from typing import Final
 from urllib.parse import urljoin, urlsplit
 
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
-from molecule.component.formats.xml.names import import_etree
-from molecule.component.formats.xml.schema import REFERENCE_TAGS
-from molecule.component.formats.xml.xsd.schema_set import SOAP_ENCODING
 from molecule.component.imported_api import Description
+from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
+from molecule.formats.xml.names import import_etree
+from molecule.formats.xml.schema import REFERENCE_TAGS
+from molecule.formats.xml.xsd.schema_set import SOAP_ENCODING
 from molecule.model.errors import InvalidConfig
 
 WSDL: Final = "{http://schemas.xmlsoap.org/wsdl/}"

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from molecule.component.formats import writing
-from molecule.component.formats.binary.layout import BINARY_FORMATS
-from molecule.component.formats.binary.messages import BinaryMessages
-from molecule.component.formats.layouts import read_layout
-from molecule.component.json_schema import Schema
+from molecule.formats import writing
+from molecule.formats.binary.layout import BINARY_FORMATS
+from molecule.formats.binary.messages import BinaryMessages
+from molecule.formats.layouts import read_layout
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.field_types import FieldTypes
 
 

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Final
 
-from molecule.component.formats.records import SINGLE_RECORD_FORMATS
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
@@ -31,6 +30,7 @@ from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Advisory, Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.formats.records import SINGLE_RECORD_FORMATS
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding
 

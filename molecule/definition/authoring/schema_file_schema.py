@@ -2,8 +2,8 @@
 
 from typing import Any, Final
 
-from molecule.component.schemas import field_lists
-from molecule.component.schemas.sources import SOURCES
+from molecule.formats.schemas import field_lists
+from molecule.formats.schemas.sources import SOURCES
 
 _JSON_TYPES: Final = {str: "string", bool: "boolean", int: "integer", dict: "object", list: "array"}
 _DESCRIPTIONS: Final = {

@@ -13,11 +13,11 @@ from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Request
-from molecule.component.json_schema import Schema
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
 from molecule.definition.process.language_versions import OmittedSetting
 from molecule.expression.expression import Expression, Expressions
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import ProcessName, StepId

@@ -3,10 +3,10 @@
 from typing import Final
 
 from molecule.component.contract import Table
-from molecule.component.formats.layouts import CsvLayout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.definition.syntax.findings import Findings
+from molecule.formats.layouts import CsvLayout
+from molecule.formats.reading import read
+from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 
 _NO_LAYOUT: Final = (
     "a lookup table has no settings: save it as UTF-8, with the header on top and nothing below "

@@ -10,7 +10,6 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.component.formats import records_function
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
@@ -24,6 +23,7 @@ from molecule.expression.script_function import (
     ScriptCall,
     ScriptError,
 )
+from molecule.formats import records_function
 from molecule.model.errors import Finding, InvalidConfig
 
 _SUFFIXES: Final = (".jsonata", ".js")

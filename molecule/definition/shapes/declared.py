@@ -7,12 +7,12 @@ component for which that is not so has the attribute `output_shape` or `input_sh
 from typing import Any
 
 from molecule.component.config import Config
-from molecule.component.formats.schema_field import record_shape
-from molecule.component.json_schema import Schema
-from molecule.component.schemas.json_schema_reader import from_json_schema
 from molecule.component.spec import ValueSchema
 from molecule.definition.process.model import StepNode, TriggerNode
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
+from molecule.formats.schema_field import record_shape
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.json_schema_reader import from_json_schema
 from molecule.model.shapes import UNKNOWN, Shape
 
 

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from molecule.component.schemas import scalars
-from molecule.component.schemas.conforming import Conformer
-from molecule.component.schemas.field_lists import type_name
-from molecule.component.schemas.mismatch import show
 from molecule.definition.shapes import problems
 from molecule.definition.shapes.inferred import Mark, is_many, item_of
+from molecule.formats.schemas import scalars
+from molecule.formats.schemas.conforming import Conformer
+from molecule.formats.schemas.field_lists import type_name
+from molecule.formats.schemas.mismatch import show
 from molecule.model import field_types
 from molecule.model.field_types import Family
 from molecule.model.shapes import Kind, Shape

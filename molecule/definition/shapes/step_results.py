@@ -4,13 +4,13 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.component.contract import Table
-from molecule.component.schemas import field_lists
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes import declared, inferred, map_step
 from molecule.definition.shapes.inferred import item_of, record, sequence, union, with_fields
 from molecule.definition.shapes.problems import Keys
 from molecule.definition.shapes.settings import Settings
 from molecule.expression.template import StringTemplate
+from molecule.formats.schemas import field_lists
 from molecule.model.field_types import Family
 from molecule.model.shapes import UNKNOWN, Kind, Shape, list_of
 

@@ -10,9 +10,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.formats.xml import schema as xml_schema
-from molecule.component.formats.xml.stylesheet import load_stylesheet
-from molecule.component.json_schema import Schema
 from molecule.component.sort_key import KINDS, ORDERS, SortKey
 from molecule.component.spec import Field, FieldKind
 from molecule.config import Limits
@@ -23,6 +20,9 @@ from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.expression import Expression, compile_one, nested, together
 from molecule.expression.template import Template, compile_template
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.xml import schema as xml_schema
+from molecule.formats.xml.stylesheet import load_stylesheet
 from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.credential_references import VAULT_PREFIX, is_reference
@@ -348,7 +348,7 @@ class ValueReader:
     def _schema(self, node: YamlNode, where: str) -> Schema | None:
         try:
             if node.kind == "scalar" and not isinstance(node.value, bool):
-                from molecule.component.schemas.schema_files import load_named
+                from molecule.formats.schemas.schema_files import load_named
 
                 self.schemas[node.text] = load_named(node.text, self.files)
                 return self.schemas[node.text]

@@ -7,10 +7,10 @@ from typing import Any, Final
 from molecule.boomi import export_reader, profiles
 from molecule.boomi.profile_model import Node, Profile
 from molecule.boomi.translation import UntranslatableError
-from molecule.component.schemas import field_lists
-from molecule.component.schemas.sources import FOLDER
 from molecule.definition.imported import file_writer
 from molecule.design.schemas.inputs import ImportRequest, Translation, choose
+from molecule.formats.schemas import field_lists
+from molecule.formats.schemas.sources import FOLDER
 from molecule.model import shapes
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import Family

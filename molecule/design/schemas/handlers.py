@@ -2,10 +2,10 @@
 
 from typing import Any, Final
 
-from molecule.component.schemas import schema_files
-from molecule.component.schemas.shape_view import view
-from molecule.component.schemas.sources import BUILT_IN
 from molecule.design.task_input import TaskInput
+from molecule.formats.schemas import schema_files
+from molecule.formats.schemas.shape_view import view
+from molecule.formats.schemas.sources import BUILT_IN
 from molecule.model.errors import InvalidConfig, InvalidInput
 
 _DRAFT_BYTES_MAX: Final = 800_000

@@ -9,12 +9,12 @@ from urllib.parse import unquote
 import orjson
 
 from molecule.component.imported_api import Description
-from molecule.component.json_schema import Schema
-from molecule.component.schemas import shape_limits
-from molecule.component.schemas.json_schema_reader import from_json_schema
-from molecule.component.schemas.sources import FOLDER
 from molecule.connectors.openapi.documents import Documents, Node
 from molecule.design.schemas.inputs import ImportRequest, Translation, choose
+from molecule.formats.schemas import shape_limits
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.json_schema_reader import from_json_schema
+from molecule.formats.schemas.sources import FOLDER
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
 

@@ -3,11 +3,11 @@
 import posixpath
 from collections.abc import Mapping
 
-from molecule.component.codecs.protobuf import compiler
-from molecule.component.formats.xml.documents import parse_xml
-from molecule.component.formats.xml.names import import_etree
-from molecule.component.schemas.sources import FOLDER, SOURCES
 from molecule.design.schemas.inputs import ImportRequest, Translation
+from molecule.formats.codecs.protobuf import compiler
+from molecule.formats.schemas.sources import FOLDER, SOURCES
+from molecule.formats.xml.documents import parse_xml
+from molecule.formats.xml.names import import_etree
 
 
 def translate(kind: str, request: ImportRequest) -> Translation:

@@ -8,8 +8,8 @@ from copy import deepcopy
 from itertools import count, pairwise
 from typing import Any, Final
 
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
 from molecule.design.schemas.inputs import ImportRequest, Translation
+from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
 from molecule.model.errors import InvalidConfig
 
 _TYPES: Final = {"DT": "date", "TM": "time", "R": "decimal", "N": "integer", "N0": "integer"}

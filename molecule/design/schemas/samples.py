@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
-from molecule.component.formats.preview import Preview, Settings, Source, read_values
-from molecule.component.formats.records import UnreadableInput
-from molecule.component.schemas import field_lists, shape_limits
-from molecule.component.schemas.mismatch import show
-from molecule.component.schemas.sources import FOLDER
 from molecule.design.schemas.inputs import ImportRequest, Translation
 from molecule.design.schemas.xml_samples import shape_of_xml
+from molecule.formats.preview import Preview, Settings, Source, read_values
+from molecule.formats.records import UnreadableInput
+from molecule.formats.schemas import field_lists, shape_limits
+from molecule.formats.schemas.mismatch import show
+from molecule.formats.schemas.sources import FOLDER
 from molecule.model import shapes
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import InvalidConfig

@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.component.schemas import field_lists
 from molecule.design.schemas.inputs import Translation
+from molecule.formats.schemas import field_lists
 from molecule.model import field_types, shapes
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import Family

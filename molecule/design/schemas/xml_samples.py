@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
-from molecule.component.formats.xml.names import TEXT, import_etree
-from molecule.component.formats.xml.xsd.model import XSI, local_name, namespace_of
-from molecule.component.schemas import shape_limits
+from molecule.formats.schemas import shape_limits
+from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
+from molecule.formats.xml.names import TEXT, import_etree
+from molecule.formats.xml.xsd.model import XSI, local_name, namespace_of
 from molecule.model.errors import InvalidConfig
 from molecule.model.shapes import Shape, list_of, object_of
 

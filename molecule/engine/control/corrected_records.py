@@ -6,10 +6,10 @@ Such a record starts after its reader, so it would otherwise be neither checked 
 from collections.abc import Sequence
 from itertools import pairwise
 
-from molecule.component.json_schema import Schema
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import OutputMode, ProcessDefinition
 from molecule.engine.state.run_state import Run
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput
 

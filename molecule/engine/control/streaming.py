@@ -9,7 +9,6 @@ to the current batch by its cursor, so neither memory nor checkpoints grow with 
 
 from functools import partial
 
-from molecule.component.streaming_split import START
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import windows
@@ -28,6 +27,7 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
+from molecule.formats.streaming_split import START
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.records.journal import Kind

@@ -5,10 +5,10 @@ from functools import partial
 from itertools import count
 
 from molecule.component.failed_records import BAD_RECORD
-from molecule.component.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY, FileRows
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure, encode_response
 from molecule.engine.state.run_state import Run
+from molecule.formats.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY, FileRows
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import ErrorClass
 

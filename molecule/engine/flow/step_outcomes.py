@@ -11,7 +11,6 @@ from typing import Any
 from molecule.component import failed_records
 from molecule.component.contract import Emit, FailedRecord
 from molecule.component.http_response import Answer
-from molecule.component.reported_rows import LocatedReply
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -27,6 +26,7 @@ from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
+from molecule.formats.reported_rows import LocatedReply
 from molecule.model.binary_properties import with_property_types
 from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass

@@ -18,7 +18,6 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
-from molecule.component.reported_rows import LocatedReply
 from molecule.definition.process.model import OnError
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import lookups, progress, windows, writes
@@ -69,6 +68,7 @@ from molecule.engine.state.frames import (
     Stage,
 )
 from molecule.engine.state.run_state import Run
+from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.field_types import (

@@ -10,9 +10,9 @@ from typing import Any, Final
 
 from molecule.component.contract import Emit, EndExecution, Pause, Reply, Request
 from molecule.component.http_response import Answer
-from molecule.component.streaming_split import Parts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited, SignalCheck
+from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
 from molecule.model.runtime.execution_states import WaitReason

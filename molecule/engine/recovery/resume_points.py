@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Reply
-from molecule.component.reported_rows import LocatedReply
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol.failures import Failure
@@ -33,6 +32,7 @@ from molecule.engine.state.frames import (
     walk,
 )
 from molecule.engine.state.run_state import Run
+from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 

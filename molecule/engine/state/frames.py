@@ -20,7 +20,6 @@ from typing import Any, Final
 
 from molecule.component.child_execution import PART
 from molecule.component.contract import FailedRecord, Request
-from molecule.component.streaming_split import START, Cursor
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
@@ -30,6 +29,7 @@ from molecule.engine.state.id_set import IdSet
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.expression.state.shared_state import SharedState
+from molecule.formats.streaming_split import START, Cursor
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.field_types import (

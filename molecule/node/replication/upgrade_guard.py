@@ -12,15 +12,15 @@ from typing import Final
 from molecule.cluster.commands import required_rules
 from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
-from molecule.component.formats.records_function import RECORDS_FUNCTION
 from molecule.component.imported_api import IMPORTED_CONNECTORS
-from molecule.component.json_schema import NAMED_SCHEMAS
 from molecule.config import Limits
 from molecule.definition.resources import new_fields
 from molecule.expression.decimal_functions import NEWER_FUNCTIONS
 from molecule.expression.script_function import JAVASCRIPT
 from molecule.expression.state.shared_state import VARIABLES_FEATURE
 from molecule.expression.table_function import TABLE_FUNCTION
+from molecule.formats.records_function import RECORDS_FUNCTION
+from molecule.formats.schemas.json_schema import NAMED_SCHEMAS
 from molecule.model.errors import InvalidInput, MoleculeError, NeedsFinalize
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

@@ -2,9 +2,9 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.text_encoding import CHARSETS, decode_text, encode_text, transcode
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.formats.text_encoding import CHARSETS, decode_text, encode_text, transcode
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
 from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text

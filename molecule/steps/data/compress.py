@@ -9,10 +9,10 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.writers.callback_file import CallbackFile
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.formats.writers.callback_file import CallbackFile
 from molecule.model.document import Document, Stored
 from molecule.steps.data.content import FROM, emit_result
 from molecule.steps.data.stored_content import chunks_of, gathered, input_content

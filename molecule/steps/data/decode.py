@@ -10,10 +10,10 @@ from urllib.parse import unquote_to_bytes
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.text_encoding import CHARSETS, decode_text
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig

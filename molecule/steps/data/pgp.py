@@ -5,9 +5,9 @@ from typing import Any, Final, Protocol
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.formats.text_encoding import CHARSETS, decode_text
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig

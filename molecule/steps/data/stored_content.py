@@ -11,9 +11,9 @@ from functools import wraps
 from typing import Final, TypeVar
 
 from molecule.component.contract import CallContext, Emit, PartStore, StepContext
-from molecule.component.formats.reading import MEMORY_LIMIT
-from molecule.component.formats.writers.file_sink import FileSink
 from molecule.expression.expression import data_error
+from molecule.formats.reading import MEMORY_LIMIT
+from molecule.formats.writers.file_sink import FileSink
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

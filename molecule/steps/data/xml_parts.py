@@ -5,11 +5,11 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml, parse_xml
-from molecule.component.formats.xml.names import import_etree
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
+from molecule.formats.xml.names import import_etree
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

@@ -7,10 +7,10 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of
-from molecule.component.formats.xml.documents import InvalidXml, decode_xml
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
+from molecule.formats.xml.documents import InvalidXml, decode_xml
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.optional_extras import install_hint

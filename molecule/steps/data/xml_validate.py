@@ -7,9 +7,9 @@ from weakref import WeakKeyDictionary
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.formats.xml.schema import XmlSchema
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.formats.xml.schema import XmlSchema
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

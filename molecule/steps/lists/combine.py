@@ -10,13 +10,13 @@ from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import keys_and_errors, without_failed
 from molecule.component.config import Config
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
-from molecule.component.formats.schema_field import SCHEMA, record_shape, schema_of
-from molecule.component.formats.writers.file_sink import FileSink
-from molecule.component.formats.writing import BATCH_FORMATS, Table, write, write_batches
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.formats.layouts import read_layout
+from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
+from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
+from molecule.formats.writers.file_sink import FileSink
+from molecule.formats.writing import BATCH_FORMATS, Table, write, write_batches
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column

@@ -13,11 +13,11 @@ from molecule.component.batches.mapping import evaluate_column, names_for
 from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import StepContext, Table
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
+from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows

@@ -14,8 +14,8 @@ from operator import eq
 
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.expression.names import Names
+from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows

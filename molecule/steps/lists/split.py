@@ -10,9 +10,13 @@ from molecule.component.batches.result_types import result_type
 from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import failed_record, read_all, record_facts
-from molecule.component.formats.records import (
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.field_usage import field_usage
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import failed_record, read_all, record_facts
+from molecule.formats.records import (
     CHARSETS,
     COMPRESSIONS,
     FORMATS,
@@ -21,15 +25,11 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
-from molecule.component.formats.schema_field import SCHEMA, record_schema, schema_of
-from molecule.component.formats.zip_archives import MEMBERS, members_pattern
-from molecule.component.json_schema import Schema
-from molecule.component.registry import step
-from molecule.component.schemas.mismatch import mismatch_error
-from molecule.component.spec import Example, Field, Spec
-from molecule.component.streaming_split import part_of
-from molecule.expression.expression import NOTHING, data_error
-from molecule.expression.field_usage import field_usage
+from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.mismatch import mismatch_error
+from molecule.formats.streaming_split import part_of
+from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

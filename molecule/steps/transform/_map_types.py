@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from itertools import accumulate
 from typing import Any
 
-from molecule.component.schemas import field_lists
-from molecule.component.schemas.conforming import Conformer
-from molecule.component.schemas.mismatch import mismatch_error
 from molecule.expression.expression import Expressions, Nested
+from molecule.formats.schemas import field_lists
+from molecule.formats.schemas.conforming import Conformer
+from molecule.formats.schemas.mismatch import mismatch_error
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import FieldTypes, nest, unnest
 from molecule.model.shapes import Shape

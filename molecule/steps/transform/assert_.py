@@ -8,10 +8,10 @@ from molecule.component.batches.external_sort import memory_bytes
 from molecule.component.batches.list_step import BatchListStep
 from molecule.component.batches.mapping import names_for
 from molecule.component.config import Config
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression, format_value
+from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows

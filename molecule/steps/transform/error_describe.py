@@ -7,8 +7,8 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
-from molecule.component.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY
 from molecule.component.spec import Example, Field, Spec
+from molecule.formats.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY
 from molecule.model.document import Document
 
 _OWN_FIELDS: Final = ("file", "row", "record", "column", "reason")

@@ -11,9 +11,9 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.component.streaming_split import part_of
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.field_usage import field_usage
+from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows

@@ -6,14 +6,14 @@ from typing import Any, NamedTuple
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.json_schema import Schema
 from molecule.component.registry import step
-from molecule.component.schemas import field_lists
-from molecule.component.schemas.conforming import Conformer
-from molecule.component.schemas.mismatch import MISSING, Mismatch
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression
 from molecule.expression.tokenizer import tokenize
+from molecule.formats.schemas import field_lists
+from molecule.formats.schemas.conforming import Conformer
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.mismatch import MISSING, Mismatch
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows

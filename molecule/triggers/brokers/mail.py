@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.config import Config
-from molecule.component.formats.records import UnreadableInput
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -17,6 +16,7 @@ from molecule.connectors.mail.connector import Mail
 from molecule.connectors.mail.imap import FetchedMail, Mailbox
 from molecule.connectors.support.target_errors import refused
 from molecule.expression.names import Names
+from molecule.formats.records import UnreadableInput
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.triggers import messages

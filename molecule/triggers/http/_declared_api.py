@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.http_response import Answer
-from molecule.component.json_schema import Schema
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model import shapes
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
@@ -123,8 +123,8 @@ def with_patterns(schema: Any) -> Any:
 
 
 def _read_records(schema: Schema, document: Document, format_: str) -> Any:
-    from molecule.component.formats import bodies
-    from molecule.component.formats.records import UnreadableInput
+    from molecule.formats import bodies
+    from molecule.formats.records import UnreadableInput
 
     headers = document.properties.get(TRIGGER_PROPERTY, {}).get("headers", {})
     declared = headers.get("content-type", "").lower().partition("charset=")[2]

@@ -4,9 +4,9 @@ from http.client import responses as status_phrases
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.json_schema import Schema
 from molecule.component.listener_protocols import ProcessBodies
-from molecule.component.schemas.json_schema_writer import to_json_schema
+from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.schemas.json_schema_writer import to_json_schema
 from molecule.model.field_types import Family
 from molecule.triggers.http._declared_api import XML, DeclaredApi, with_patterns
 from molecule.triggers.http._parameters import Parameter

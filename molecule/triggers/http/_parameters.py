@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.component.schemas import field_lists, scalars
-from molecule.component.schemas.conforming import Conformer
-from molecule.component.schemas.mismatch import MISSING, Mismatch
+from molecule.formats.schemas import field_lists, scalars
+from molecule.formats.schemas.conforming import Conformer
+from molecule.formats.schemas.mismatch import MISSING, Mismatch
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import Family
 from molecule.model.naming import http_path

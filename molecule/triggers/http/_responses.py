@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.http_response import Answer
-from molecule.component.json_schema import Schema
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model import shapes
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, MoleculeError
@@ -141,7 +141,7 @@ class Responses:
 
 
 def _as_xml(value: Any, schema: Schema) -> bytes:
-    from molecule.component.formats import bodies
+    from molecule.formats import bodies
 
     try:
         return bodies.encode_body(value, "xml", schema)

@@ -4,13 +4,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.config import Config
-from molecule.component.json_schema import Schema
 from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.config import Limits
 from molecule.expression.names import Names
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import http_path

@@ -3,10 +3,10 @@
 from typing import Any, Final
 
 from molecule.component.config import Config
-from molecule.component.json_schema import Schema
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 from molecule.model.operations.mcp import KEY_ARGUMENT
 

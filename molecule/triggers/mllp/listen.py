@@ -11,12 +11,6 @@ from itertools import islice
 from typing import Final, cast
 
 from molecule.component.config import Config
-from molecule.component.formats.hl7.layout import Hl7Layout
-from molecule.component.formats.hl7.original_formatting import record_frame, without_escapes
-from molecule.component.formats.hl7.segments import Segment, text_at
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -34,6 +28,12 @@ from molecule.connectors.mllp.acknowledgements import (
 )
 from molecule.connectors.mllp.send import FRAME_CHARSETS
 from molecule.expression.names import Names
+from molecule.formats.hl7.layout import Hl7Layout
+from molecule.formats.hl7.original_formatting import record_frame, without_escapes
+from molecule.formats.hl7.segments import Segment, text_at
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError

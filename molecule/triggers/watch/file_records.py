@@ -8,8 +8,6 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import Any, Final
 
-from molecule.component.formats import records
-from molecule.component.formats.reading import read
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
@@ -20,6 +18,8 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.formats import records
+from molecule.formats.reading import read
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.naming.ids import DocumentId

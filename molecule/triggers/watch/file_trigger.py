@@ -22,13 +22,6 @@ from itertools import islice
 from typing import Any, ClassVar, Final
 
 from molecule.component.config import Config
-from molecule.component.formats import records
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read, read_all
-from molecule.component.formats.schema_field import SCHEMA, record_schema, schema_of
-from molecule.component.formats.streaming.long_files import read_guarded
-from molecule.component.formats.zip_archives import MEMBERS, members_pattern
-from molecule.component.reported_rows import ROW_FORMATS
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
@@ -43,6 +36,13 @@ from molecule.component.triggering import (
 from molecule.connectors.file.connector import SizeLimits
 from molecule.connectors.file.path_style import PathStyle
 from molecule.connectors.remote.connector import FileLocked
+from molecule.formats import records
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read, read_all
+from molecule.formats.reported_rows import ROW_FORMATS
+from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
+from molecule.formats.streaming.long_files import read_guarded
+from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value

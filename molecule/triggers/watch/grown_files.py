@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from molecule.component.formats import records
+from molecule.formats import records
 from molecule.triggers.watch.folder_scanner import OpenFile, StableFile
 from molecule.triggers.watch.markers import Markers
 

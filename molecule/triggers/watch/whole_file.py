@@ -14,15 +14,15 @@ from functools import partial
 from typing import Final
 
 from molecule.component.batches.list_builder import BATCH_BYTES, BATCHES_MAX
-from molecule.component.formats.records import (
+from molecule.component.triggering import TriggerContext
+from molecule.formats.records import (
     BadRecord,
     ReadOptions,
     ReadResult,
     Record,
     UnreadableInput,
 )
-from molecule.component.reported_rows import UNREAD_PROPERTY, unread_row
-from molecule.component.triggering import TriggerContext
+from molecule.formats.reported_rows import UNREAD_PROPERTY, unread_row
 from molecule.model.document import Batch, Document
 from molecule.model.encoding import payload, row_batches
 from molecule.model.encoding.columns import Column, Kind

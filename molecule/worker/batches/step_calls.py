@@ -9,7 +9,6 @@ from typing import Final
 
 from molecule.component.batches.contract import LongList
 from molecule.component.contract import StepContext
-from molecule.component.formats.reading import MEMORY_LIMIT
 from molecule.engine.lists import merging
 from molecule.engine.lists.list_writer import store_rows
 from molecule.engine.protocol import failures
@@ -18,6 +17,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.list_operations import Lists
+from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError

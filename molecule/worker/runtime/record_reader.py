@@ -15,13 +15,13 @@ from typing import Any, Final
 
 import structlog
 
-from molecule.component.streaming_split import Cursor, PartReader, Parts
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.expression.expression import data_error
+from molecule.formats.streaming_split import Cursor, PartReader, Parts
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.naming.ids import Digest, DocumentId

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from molecule.component.formats import reading
 from molecule.config import NodeConfig, TlsFiles
+from molecule.formats import reading
 from molecule.supervisor.child_programs import Programs
 from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, Supervisor
 from molecule.supervisor.runtime_folder import claimed, remove_abandoned, socket_folder

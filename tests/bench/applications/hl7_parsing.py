@@ -3,9 +3,9 @@
 import time
 from typing import Final
 
-from molecule.component.formats import records
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read_all
+from molecule.formats import records
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read_all
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 

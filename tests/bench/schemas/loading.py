@@ -4,7 +4,7 @@ import time
 from pathlib import Path
 from typing import Final
 
-from molecule.component.schemas.schema_files import load_named
+from molecule.formats.schemas.schema_files import load_named
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 

@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext, Request
-from molecule.component.formats.records import Record
-from molecule.component.formats.resumable_reading import Mark, ResumableRecords
+from molecule.formats.records import Record
+from molecule.formats.resumable_reading import Mark, ResumableRecords
 from molecule.model.encoding import row_batches
 from molecule.sdk.testing import make_client
 from tests.bench.bench_cluster import Disturbed

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from molecule.component.formats import reading
 from molecule.connectors.file import read as file_read
 from molecule.connectors.file import write
 from molecule.connectors.file.connector import File
 from molecule.engine.state.document_lists import reference_of
+from molecule.formats import reading
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError

@@ -10,8 +10,8 @@ from typing import Any
 import openpyxl
 import pytest
 
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadResult
+from molecule.formats.reading import read
+from molecule.formats.records import ReadResult
 from molecule.model.errors import StepError
 from molecule.triggers.watch import file_trigger
 from tests.components.builders import a_call, a_client, a_context, a_document, a_step

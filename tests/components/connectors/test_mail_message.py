@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from molecule.component.formats.records import UnreadableInput
 from molecule.connectors.mail.mime import parse
+from molecule.formats.records import UnreadableInput
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError

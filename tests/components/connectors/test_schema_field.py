@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.component.formats.reading import read
 from molecule.config import Limits
 from molecule.connectors.file.read import BaseRead
 from molecule.connectors.file.write import BaseWrite
+from molecule.formats.reading import read
 from molecule.model.errors import StepError
 from molecule.triggers.watch.file_trigger import FileTrigger
 from tests.components.builders import REGISTRY, a_call, a_context, a_document

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.writing import write
+from molecule.formats.layouts import read_layout
+from molecule.formats.writing import write
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step
 from tests.fakes.loads import Load

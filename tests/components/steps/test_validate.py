@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import Emit
-from molecule.component.json_schema import REASONS_MAX
+from molecule.formats.schemas.json_schema import REASONS_MAX
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step

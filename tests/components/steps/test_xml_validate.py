@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from molecule.cli.client import repository_files
-from molecule.component.formats.xml.schema import load_schema
 from molecule.definition import package
+from molecule.formats.xml.schema import load_schema
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.builders import REGISTRY, a_context, a_document

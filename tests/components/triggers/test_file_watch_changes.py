@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from molecule.component.formats import reading
+from molecule.formats import reading
 from molecule.triggers.watch import file_trigger, local_folder
 from molecule.triggers.watch.folder_scanner import FileVersion
 from molecule.triggers.watch.local_folder import LocalFolder

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.component.formats import reading
+from molecule.formats import reading
 from molecule.triggers.watch import file_trigger
 from molecule.triggers.watch.folder_scanner import FileVersion
 from tests.components.trigger_fakes import Cluster, Context, Idle

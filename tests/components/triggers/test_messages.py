@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from molecule.component.config import Config
-from molecule.component.formats import reading
 from molecule.component.registry import discover, trigger
 from molecule.component.spec import Spec
 from molecule.component.triggering import (
@@ -25,6 +24,7 @@ from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.definition.resources.build_results import Environment, ProcessStamper
 from molecule.expression.names import Names
+from molecule.formats import reading
 from molecule.model.document import Document
 from molecule.model.naming.ids import VersionId
 from molecule.triggers import messages

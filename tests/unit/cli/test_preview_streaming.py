@@ -8,7 +8,7 @@ import pytest
 
 from molecule.cli.authoring.preview import preview
 from molecule.cli.client.failures import Failure
-from molecule.component.formats.reading import MEMORY_LIMIT
+from molecule.formats.reading import MEMORY_LIMIT
 
 
 def test_more_records_than_fit_in_memory_are_printed(

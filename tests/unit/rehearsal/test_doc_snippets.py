@@ -3,11 +3,11 @@
 import asyncio
 import re
 
-from molecule.component.json_schema import Schema
 from molecule.config import Limits
 from molecule.definition.authoring import case_file_schema
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
+from molecule.formats.schemas.json_schema import Schema
 from molecule.rehearsal import case_files, suite
 from tests.tidy.source import ROOT, tracked
 from tests.unit.rehearsal.case_runner import REGISTRY

@@ -8,15 +8,15 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import DecodeError
 
-from molecule.component.codecs import scalars
-from molecule.component.codecs.avro.schema import AvroSchema, avro_of
-from molecule.component.codecs.codec import Codec, Decode
-from molecule.component.codecs.protobuf import compiler
-from molecule.component.codecs.protobuf.schema import ProtobufSchema, message_types, select_message
-from molecule.component.codecs.scalars import Convert
-from molecule.component.formats import writing
-from molecule.component.json_schema import Schema
 from molecule.connectors.kafka.registry.client import Registered
+from molecule.formats import writing
+from molecule.formats.codecs import scalars
+from molecule.formats.codecs.avro.schema import AvroSchema, avro_of
+from molecule.formats.codecs.codec import Codec, Decode
+from molecule.formats.codecs.protobuf import compiler
+from molecule.formats.codecs.protobuf.schema import ProtobufSchema, message_types, select_message
+from molecule.formats.codecs.scalars import Convert
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
 

@@ -2,12 +2,12 @@
 
 import asyncio
 
-from molecule.component.codecs.codec import Decode
-from molecule.component.codecs.errors import Undecodable
-from molecule.component.formats.binary.layout import BINARY_FORMATS
-from molecule.component.json_schema import Schema
 from molecule.connectors.kafka.registry.client import NotRegistered, RegistryClient
 from molecule.connectors.kafka.registry.framing import SchemaId, has_prefix, read_prefix
+from molecule.formats.binary.layout import BINARY_FORMATS
+from molecule.formats.codecs.codec import Decode
+from molecule.formats.codecs.errors import Undecodable
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 
 

@@ -4,8 +4,8 @@ from io import BytesIO
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from molecule.component.codecs import varints
-from molecule.component.codecs.errors import Undecodable
+from molecule.formats.codecs import varints
+from molecule.formats.codecs.errors import Undecodable
 
 _ID_BYTES: Final = {b"\0": 4, b"\1": 16}
 _INDEXES_MAX: Final = 100

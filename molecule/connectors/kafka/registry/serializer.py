@@ -3,12 +3,12 @@
 import asyncio
 from typing import Any, Final
 
-from molecule.component.formats.binary.layout import BINARY_FORMATS, codec_of
-from molecule.component.json_schema import Schema
 from molecule.connectors.kafka.registry.client import NotRegistered, RegistryClient
 from molecule.connectors.kafka.registry.framing import write_prefix
 from molecule.connectors.support.body_writer import BodyWriter
 from molecule.connectors.support.target_errors import refused
+from molecule.formats.binary.layout import BINARY_FORMATS, codec_of
+from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 from molecule.model.field_types import FieldTypes
 

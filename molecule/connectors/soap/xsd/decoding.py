@@ -7,10 +7,11 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.component.formats.xml.names import import_etree
-from molecule.component.formats.xml.xsd import layout as keys
-from molecule.component.formats.xml.xsd.layout import Field, Layout, layout_of
-from molecule.component.formats.xml.xsd.model import (
+from molecule.connectors.soap.xsd.placement import Placement
+from molecule.formats.xml.names import import_etree
+from molecule.formats.xml.xsd import layout as keys
+from molecule.formats.xml.xsd.layout import Field, Layout, layout_of
+from molecule.formats.xml.xsd.model import (
     ANY_TYPE,
     XSI,
     ComplexType,
@@ -21,9 +22,8 @@ from molecule.component.formats.xml.xsd.model import (
     is_derived,
     local_name,
 )
-from molecule.component.formats.xml.xsd.schema_set import SchemaSet
-from molecule.component.formats.xml.xsd.simple_values import from_text, resolve_prefix
-from molecule.connectors.soap.xsd.placement import Placement
+from molecule.formats.xml.xsd.schema_set import SchemaSet
+from molecule.formats.xml.xsd.simple_values import from_text, resolve_prefix
 
 _PROTOCOL_NAMESPACES: Final = (
     XSI,

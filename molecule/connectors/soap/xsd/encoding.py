@@ -7,11 +7,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.formats.xml.documents import decode_xml, parse_xml
-from molecule.component.formats.xml.names import import_etree
-from molecule.component.formats.xml.xsd import layout as keys
-from molecule.component.formats.xml.xsd.layout import Field, Layout, layout_of, member_fields
-from molecule.component.formats.xml.xsd.model import (
+from molecule.expression.expression import data_error
+from molecule.formats.xml.documents import decode_xml, parse_xml
+from molecule.formats.xml.names import import_etree
+from molecule.formats.xml.xsd import layout as keys
+from molecule.formats.xml.xsd.layout import Field, Layout, layout_of, member_fields
+from molecule.formats.xml.xsd.model import (
     ANY_SIMPLE_TYPE,
     ANY_TYPE,
     XSI,
@@ -23,9 +24,8 @@ from molecule.component.formats.xml.xsd.model import (
     is_derived,
     local_name,
 )
-from molecule.component.formats.xml.xsd.schema_set import SchemaSet
-from molecule.component.formats.xml.xsd.simple_values import to_text
-from molecule.expression.expression import data_error
+from molecule.formats.xml.xsd.schema_set import SchemaSet
+from molecule.formats.xml.xsd.simple_values import to_text
 from molecule.model.errors import StepError
 
 _ATTRIBUTE_PATH: Final = re.compile(r"(?:([^/@\[]+)(?:\[([1-9]\d{0,8})\])?/)?@(.+)")

@@ -2,9 +2,10 @@
 
 from typing import Any, Final
 
-from molecule.component.formats.xml.xsd import layout as keys
-from molecule.component.formats.xml.xsd.layout import Field, Layout, layout_of
-from molecule.component.formats.xml.xsd.model import (
+from molecule.component.imported_api import SCHEMA_PREFIX
+from molecule.formats.xml.xsd import layout as keys
+from molecule.formats.xml.xsd.layout import Field, Layout, layout_of
+from molecule.formats.xml.xsd.model import (
     ANY_TYPE,
     ComplexType,
     Element,
@@ -13,8 +14,7 @@ from molecule.component.formats.xml.xsd.model import (
     Wildcard,
     local_name,
 )
-from molecule.component.formats.xml.xsd.schema_set import SchemaSet
-from molecule.component.imported_api import SCHEMA_PREFIX
+from molecule.formats.xml.xsd.schema_set import SchemaSet
 from molecule.model.errors import InvalidConfig
 
 _JSON_TYPES: Final[dict[str, Any]] = {

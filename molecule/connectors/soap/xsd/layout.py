@@ -1,6 +1,6 @@
-"""The earlier import path of `molecule.component.formats.xml.xsd.layout`."""
+"""The earlier import path of `molecule.formats.xml.xsd.layout`."""
 
-from molecule.component.formats.xml.xsd.layout import (
+from molecule.formats.xml.xsd.layout import (
     ABSENT,
     ANY_ATTRIBUTES,
     ELEMENT,

@@ -1,6 +1,6 @@
-"""The earlier import path of `molecule.component.formats.xml.xsd.model`."""
+"""The earlier import path of `molecule.formats.xml.xsd.model`."""
 
-from molecule.component.formats.xml.xsd.model import (
+from molecule.formats.xml.xsd.model import (
     ANY_SIMPLE_TYPE,
     ANY_TYPE,
     UNBOUNDED,

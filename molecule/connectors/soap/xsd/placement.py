@@ -3,9 +3,9 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.component.formats.xml.xsd.layout import Field, Layout, are_exclusive
-from molecule.component.formats.xml.xsd.model import Element, Wildcard, local_name, namespace_of
-from molecule.component.formats.xml.xsd.schema_set import SchemaSet
+from molecule.formats.xml.xsd.layout import Field, Layout, are_exclusive
+from molecule.formats.xml.xsd.model import Element, Wildcard, local_name, namespace_of
+from molecule.formats.xml.xsd.schema_set import SchemaSet
 
 
 @dataclass

@@ -1,5 +1,5 @@
-"""The earlier import path of `molecule.component.formats.xml.xsd.schema_set`."""
+"""The earlier import path of `molecule.formats.xml.xsd.schema_set`."""
 
-from molecule.component.formats.xml.xsd.schema_set import SOAP_ENCODING, SchemaSet
+from molecule.formats.xml.xsd.schema_set import SOAP_ENCODING, SchemaSet
 
 __all__ = ["SOAP_ENCODING", "SchemaSet"]

@@ -1,6 +1,6 @@
-"""The earlier import path of `molecule.component.formats.xml.xsd.simple_values`."""
+"""The earlier import path of `molecule.formats.xml.xsd.simple_values`."""
 
-from molecule.component.formats.xml.xsd.simple_values import (
+from molecule.formats.xml.xsd.simple_values import (
     BUILT_IN_TYPES,
     from_text,
     resolve_prefix,

@@ -6,8 +6,8 @@ import random
 import pytest
 
 from molecule.component.batches import external_sort
-from molecule.component.formats.delimited import columnar_reading
 from molecule.config import Limits
+from molecule.formats.delimited import columnar_reading
 from molecule.model.encoding import row_batches
 from molecule.worker.attempts import runner
 from tests.fakes.loads import Load

@@ -6,7 +6,7 @@ import pytest
 
 from molecule.call_timeouts import RollingTimeouts
 from molecule.component.batches import external_sort
-from molecule.component.formats.writers import file_sink
+from molecule.formats.writers import file_sink
 from tests.fakes.loads import Load, same_with_and_without_batches
 
 ROWS = 1_100

@@ -11,9 +11,9 @@ import zlib
 
 import pytest
 
-from molecule.component.formats.reading import MEMORY_LIMIT
-from molecule.component.formats.writers import file_sink
 from molecule.connectors.file import read
+from molecule.formats.reading import MEMORY_LIMIT
+from molecule.formats.writers import file_sink
 from tests.fakes.loads import SECRETS, Load
 
 TEXT = "".join(random.Random(1).choices("abcdefghijklmnopqrstuvwxyzé€\n", k=60_000))

@@ -5,7 +5,7 @@ import threading
 from unittest import mock
 
 from molecule.cli.client.polling import poll_until
-from molecule.component import streaming_split
+from molecule.formats import streaming_split
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.naming.ids import Digest, DocumentId
 from molecule.wire.v1 import worker_pb2 as w

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from molecule.cli.client import repository_files
-from molecule.component.schemas.schema_files import load_named
+from molecule.formats.schemas.schema_files import load_named
 
 pytestmark = pytest.mark.slow
 
@@ -157,7 +157,7 @@ def test_avro_and_protobuf_files_are_copied(shell, files):
 
 
 def test_a_boomi_profile_reads_and_writes_its_documents(shell):
-    from molecule.component.formats.bodies import decode_body, encode_body
+    from molecule.formats.bodies import decode_body, encode_body
 
     schema = imported(shell, {"profile.xml": PROFILE}, "profile.xml")
     value, _ = decode_body(ORDER, "xml", schema)

@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from molecule.component.json_schema import Schema
 from molecule.component.registry import Component, discover
 from molecule.component.spec import FieldKind, Spec
 from molecule.config import Limits
@@ -13,6 +12,7 @@ from molecule.definition.authoring.process_schema import process_schema
 from molecule.definition.process import deadline_option
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
+from molecule.formats.schemas.json_schema import Schema
 from tests.tidy.source import ROOT, tracked
 
 REGISTRY = discover(extensions=False)

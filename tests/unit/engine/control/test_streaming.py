@@ -4,8 +4,8 @@ from unittest import mock
 
 import pytest
 
-from molecule.component import streaming_split
 from molecule.engine.protocol.instructions import Commit, Instruction
+from molecule.formats import streaming_split
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 

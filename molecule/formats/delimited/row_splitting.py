@@ -1,0 +1,207 @@
+"""Group lines into CSV rows, and recover from a quote that was never meant to open a field.
+
+A line that ends inside quotes starts either a multi-line field or a damaged row. The following
+lines decide which. If they do not complete a row, only the first line is rejected and the others
+are read as rows of their own.
+
+Searching again from each of those lines would take quadratic time. Each line is therefore scanned
+once as a continuation, and running totals answer the question for any first line.
+
+Invariant: a row depends only on its own line and later ones, so reading can resume at any row.
+"""
+
+import csv
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from molecule.formats.records import UnreadableInput
+from molecule.formats.text_input import NumberedLine, invalid_charset
+
+if TYPE_CHECKING:
+    from _csv import Reader
+
+LOOKAHEAD_BYTES: Final = 8 * 1024 * 1024
+"""How far past the size limit of a row the search for a closing quote continues."""
+_FIELD_LENGTH_MAX: Final = 2**31 - 1
+_QUOTE_FIX: Final = "if quotes are ordinary characters in this file, set layout.quote: none"
+UNCLOSED_QUOTE: Final = f"invalid CSV: a quoted field is not closed; {_QUOTE_FIX}"
+_TEXT_AFTER_QUOTE: Final = f"invalid CSV: a closing quote is followed by text; {_QUOTE_FIX}"
+
+
+@dataclass(frozen=True, slots=True)
+class Dialect:
+    """The characters that structure a row. An empty `quote` disables quoting."""
+
+    delimiter: str
+    quote: str
+    charset: str
+    codec: str
+    """The encoding of the lines, after any transcoding from `charset`."""
+    trim: bool = False
+
+
+Row = tuple[int, bytes, list[str], str]
+"""A row's first line number, its bytes, its fields, and the reason if it is malformed."""
+
+
+class _Totals(NamedTuple):
+    """Running totals over lines that were scanned as continuations of a quoted field."""
+
+    size: int = 0
+    delimiters: int = 0
+    lines: int = 0
+    """The lines that are not blank."""
+    row_like: int = 0
+    """The lines that have as many delimiters as a complete row."""
+
+
+class _Continuation(NamedTuple):
+    line: NumberedLine
+    totals: _Totals
+    is_open: bool
+    is_malformed: bool
+
+
+def split_line(text: str, dialect: Dialect) -> tuple[list[str], bool]:
+    """Return the fields in `text`, and whether it ends inside quotes. Raises `csv.Error`."""
+    if not dialect.quote or dialect.quote not in text:
+        return text.rstrip("\r\n").split(dialect.delimiter), False
+    # The reader consumes the second item only if it needs a closing quote.
+    reader = csv_reader((text, dialect.quote), dialect)
+    return next(reader, []), reader.line_num > 1
+
+
+def csv_reader(lines: Iterable[str], dialect: Dialect) -> "Reader":
+    """Return a strict reader for a dialect that has a quote character."""
+    return csv.reader(
+        lines,
+        delimiter=dialect.delimiter,
+        quotechar=dialect.quote,
+        skipinitialspace=dialect.trim and " " not in {dialect.delimiter, dialect.quote},
+        strict=True,
+    )
+
+
+class RowReader:
+    """Iterates over the rows in numbered lines.
+
+    `widths` holds the valid numbers of fields. If it is empty, any number is valid.
+    """
+
+    def __init__(
+        self,
+        lines: Iterator[NumberedLine],
+        dialect: Dialect,
+        widths: Sequence[int],
+        bytes_max: int,
+        warn: Callable[[str], None] | None = None,
+    ) -> None:
+        self._lines = lines
+        self._dialect = dialect
+        self._widths = widths
+        self._bytes_max = bytes_max
+        self._ahead: deque[_Continuation] = deque()
+        """The scanned lines after the current one. All but the last end inside quotes."""
+        self._warn = warn
+        # By default the csv module rejects fields over 128 KiB.
+        csv.field_size_limit(_FIELD_LENGTH_MAX)
+
+    def __iter__(self) -> Iterator[Row]:
+        dialect, ahead = self._dialect, self._ahead
+        for line in self._lines:
+            (number, content), totals = line, _NO_TOTALS
+            while True:
+                text, error = self._decode(content)
+                try:
+                    fields, is_open = split_line(text, dialect)
+                except csv.Error:
+                    yield number, content, [], error or _TEXT_AFTER_QUOTE
+                else:
+                    if is_open:
+                        yield self._multi_line_row(number, content, len(fields), totals)
+                    else:
+                        yield number, content, fields, error
+                if not ahead:
+                    break
+                (number, content), totals, _, _ = ahead.popleft()
+
+    def _multi_line_row(self, number: int, content: bytes, width: int, start: _Totals) -> Row:
+        """Return the row that starts with a line of `width` fields, the last of them unfinished."""
+        end = self._scan_ahead(start)
+        if end is None or end.is_malformed:
+            return number, content, [], UNCLOSED_QUOTE
+        size, delimiters, lines, row_like = (
+            after - before for after, before in zip(end.totals, start, strict=True)
+        )
+        are_rows = row_like * 2 > lines
+        if end.is_open:
+            if size > self._bytes_max + LOOKAHEAD_BYTES and self._widths and not are_rows:
+                raise UnreadableInput(
+                    f"the quoted field that starts on line {number} is longer than the limit of "
+                    f"{self._bytes_max} bytes, and its end was not found; {_QUOTE_FIX}"
+                )
+            return number, content, [], UNCLOSED_QUOTE
+        is_valid = width + delimiters in self._widths and len(content) + size <= self._bytes_max
+        if not is_valid and are_rows and self._is_row_like(end.line[1]):
+            return number, content, [], UNCLOSED_QUOTE
+        if self._warn and row_like == lines and self._is_row_like(content):
+            self._warn(
+                f"line {number}: a quoted field spans lines up to line {end.line[0]} that look "
+                f"like rows, and they were read as one record; {_QUOTE_FIX}"
+            )
+            self._warn = None  # Once per file is enough.
+        content += b"".join(item.line[1] for item in self._ahead)
+        self._ahead.clear()
+        text, error = self._decode(content)
+        return number, content, split_line(text, self._dialect)[0], error
+
+    def _decode(self, content: bytes) -> tuple[str, str]:
+        """Return the text, and the reason if bytes in it are invalid in the charset."""
+        try:
+            return content.decode(self._dialect.codec), ""
+        except UnicodeDecodeError as error:
+            reason = invalid_charset(self._dialect.charset, f"at byte {error.start} of the row")
+            return content.decode(self._dialect.codec, "replace"), reason
+
+    def _scan_ahead(self, start: _Totals) -> _Continuation | None:
+        """Scan up to the line that ends the quoted field, and return the last line scanned."""
+        ahead, dialect = self._ahead, self._dialect
+        last = ahead[-1] if ahead else None
+        totals = last.totals if last else start
+        size_max = start.size + self._bytes_max + LOOKAHEAD_BYTES
+        while (last is None or last.is_open) and totals.size <= size_max:
+            line = next(self._lines, None)
+            if line is None:
+                break
+            content = line[1]
+            delimiters, is_open, is_malformed = 0, True, False
+            if dialect.quote in (text := self._decode(content)[0]):
+                try:
+                    fields, is_open = split_line(dialect.quote + text, dialect)
+                    delimiters = len(fields) - 1
+                except csv.Error:
+                    is_open, is_malformed = False, True
+            totals = _Totals(
+                totals.size + len(content),
+                totals.delimiters + delimiters,
+                totals.lines + (not content.isspace()),
+                totals.row_like + self._is_row_like(content),
+            )
+            last = _Continuation(line, totals, is_open, is_malformed)
+            ahead.append(last)
+        return last
+
+    def _is_row_like(self, content: bytes) -> bool:
+        """Return whether a line would be a row of several fields if quotes had no meaning."""
+        delimiters = content.count(self._dialect.delimiter.encode())
+        return delimiters > 0 and delimiters + 1 in self._widths
+
+
+_NO_TOTALS: Final = _Totals()
+
+
+def is_blank(row: Row, dialect: Dialect) -> bool:
+    """Return whether a row has only delimiters, white space or a DOS end-of-file mark."""
+    return not row[1].strip(b" \t\r\n\x1a" + dialect.delimiter.encode())

@@ -1,0 +1,53 @@
+"""Parse the `layout` field of the Excel format."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from molecule.formats.layout_validation import SettingsReader, named_columns
+
+ROWS_MAX: Final = 1_048_576
+COLUMNS_MAX: Final = 16_384
+_SHEET: Final = re.compile(r"(?!')[^\[\]:*?/\\]{1,31}(?<!')")
+CELL_KINDS: Final = ("text", "number", "boolean", "date", "date_time")
+
+
+@dataclass(frozen=True, slots=True)
+class ExcelLayout:
+    """Excel settings. The table starts at `first_row` of `sheet` (default: the first sheet)."""
+
+    sheet: str = ""
+    columns: tuple[str, ...] = ()
+    has_header: bool = True
+    first_row: int = 1
+    kinds: Mapping[str, str] = field(default_factory=dict)
+    """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
+    skips_title: bool = True
+    """True if `first_row` was not set, so the reader may find the header below a title."""
+
+
+def excel_layout(settings: SettingsReader) -> ExcelLayout:
+    settings.reject_unknown("sheet", "header", "columns", "first_row", "kinds")
+    sheet = settings.text("sheet") if settings.has("sheet") else ""
+    if sheet and not _SHEET.fullmatch(sheet):
+        raise settings.error(
+            "sheet",
+            "invalid Excel sheet name: use at most 31 characters, none of [ ] : * ? / \\, "
+            "and no apostrophe at either end",
+        )
+    columns, has_header = named_columns(settings)
+    first_row = settings.integer("first_row", minimum=1, maximum=ROWS_MAX, default=1)
+    kinds = column_kinds(settings, columns)
+    return ExcelLayout(sheet, columns, has_header, first_row, kinds, not settings.has("first_row"))
+
+
+def column_kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]:
+    """Return the `kinds` setting, whose names must be among `columns` if those are listed."""
+    if not settings.has("kinds"):
+        return {}
+    inner = settings.nested("kinds")
+    kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
+    if columns and (unknown := kinds.keys() - set(columns)):
+        raise inner.error(min(unknown), "this column is not listed in layout.columns")
+    return kinds

@@ -1,0 +1,216 @@
+import zipfile
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
+from typing import Any, Final
+
+from molecule.formats.decompression import join_chunks
+from molecule.formats.excel.cells import (
+    InvalidCell,
+    declared_type,
+    is_blank,
+    padded_digits,
+    typed_value,
+    value_for,
+)
+from molecule.formats.excel.header import SAMPLE_ROWS, column_names, find_header
+from molecule.formats.excel.layout import ExcelLayout
+from molecule.formats.excel.workbook import (
+    MESSAGE_LENGTH_MAX,
+    Row,
+    import_openpyxl,
+    sheet_rows,
+)
+from molecule.formats.records import (
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    Record,
+    UnreadableInput,
+)
+from molecule.formats.totals_rows import ColumnSums, has_totals_label
+
+_CORRUPTION_ERRORS: Final = (
+    ArithmeticError, AssertionError, AttributeError, EOFError, LookupError, OSError, SyntaxError,
+    TypeError, ValueError, zipfile.BadZipFile,
+)  # fmt: skip
+"""The exceptions that openpyxl raises for various kinds of corrupt files."""
+_NUMBER_BYTES: Final = 8
+_LONG_FILE_BYTES_MAX: Final = 256 * 1024 * 1024
+"""Workbooks of this size typically exceed the limit on their uncompressed size."""
+
+
+def excel_records(
+    chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
+) -> Iterator[ReadResult]:
+    """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
+    content = join_chunks(
+        chunks, _LONG_FILE_BYTES_MAX if options.in_blocks or options.spool else None
+    )
+    try:
+        title, rows, skipped = sheet_rows(content, layout, options)
+        yield from _SheetReader(title, options, layout).records(rows, skipped)
+    except _CORRUPTION_ERRORS as error:
+        raise UnreadableInput(f"invalid Excel file: {error}"[:MESSAGE_LENGTH_MAX]) from None
+
+
+class _SheetReader:
+    """Converts the rows of a sheet to records."""
+
+    def __init__(self, title: str, options: ReadOptions, layout: ExcelLayout) -> None:
+        self._title = title
+        self._bytes_max = options.record_bytes_max
+        self._report = options.report
+        self._layout = layout
+        fields = options.schema.shape.innermost.fields if options.schema else {}
+        self._fields = {name.casefold(): field for name, field in fields.items()} | dict(fields)
+        self._is_legacy = options.is_legacy
+        self._numbers: dict[int, int] = {}
+        """The record numbers of the rows that have been read ahead, by row number."""
+        self._outside = "the cell has a value but is beyond the last column"
+        self._is_text: dict[str, bool] = {}
+        """Whether the first value of each column was text."""
+
+    def records(self, rows: Iterator[Row], skipped: int) -> Iterator[ReadResult]:
+        """Yield a record for each non-empty row below the header.
+
+        `skipped` is the number of non-empty rows on a cover sheet.
+        """
+        first_row = self._layout.first_row
+        table = self._numbered((row for row in rows if row[0] >= first_row), skipped)
+        sample = list(islice(table, SAMPLE_ROWS))
+        if self._layout.has_header:
+            columns, sample = self._take_header(sample)
+        else:
+            margin = 0 if self._is_legacy else self._margin(sample)
+            columns = dict(enumerate(self._layout.columns, start=margin))
+        self._report.columns = tuple(columns.values())
+        for line, cells in self._without_totals(chain(sample, table), max(columns, default=0) + 1):
+            yield self._record(self._numbers.pop(line), line, cells, columns)
+
+    def _without_totals(self, rows: Iterable[Row], width: int) -> Iterator[Row]:
+        """Skip the last row if it holds the column sums, unless `first_row` is set."""
+        sums, fields = ColumnSums(width), list[str]()
+        held: Row | None = None
+        for row in rows:
+            if held is not None:
+                yield held
+            if fields:
+                sums.add(fields, sum(map(len, fields)) + len(fields))
+            fields = ["" if cell.value is None else str(cell.value) for cell in row[1]]
+            held = row if has_totals_label(fields) else None
+            if held is None:
+                yield row
+        if held is None:
+            return
+        if self._layout.skips_title and not self._is_legacy and sums.are_in(fields):
+            self._report.warn(
+                f"row {held[0]} holds the column totals and is skipped; to read it as a record, "
+                "set layout.first_row"
+            )
+            return
+        self._report.warn(
+            f"row {held[0]} looks like a total, but is a record; filter it out if it is a total"
+        )
+        yield held
+
+    def _numbered(self, rows: Iterable[Row], skipped: int) -> Iterator[Row]:
+        """Yield the rows that are not blank, and assign their record numbers.
+
+        Numbers are stored in checkpoints and idempotency keys, so they must not depend on what is
+        skipped: every row with content after the first one has a number.
+        """
+        number = skipped - self._layout.has_header
+        for line, cells in rows:
+            if any(cell.value is not None or cell.data_type == "str" for cell in cells):
+                if self._is_legacy or not all(map(is_blank, cells)):
+                    self._numbers[line] = number
+                    yield line, cells
+                number += 1
+
+    def _take_header(self, sample: list[Row]) -> tuple[dict[int, str], list[Row]]:
+        """Return the column names and the rows of the sample below the header."""
+        layout = self._layout
+        start = find_header(sample, layout) if layout.skips_title and not self._is_legacy else 0
+        header = sample[start] if sample else (layout.first_row, ())
+        line = header[0]
+        columns = column_names(header, self._title, layout, self._report)
+        if line != layout.first_row:
+            self._report.layout["first_row"] = line
+        if start and not layout.columns:
+            self._report.warn(
+                f"row {line} is read as the header, and the rows above it are skipped as a title; "
+                "set layout.first_row to choose the header"
+            )
+        self._outside = (
+            f"the cell has a value, but its column has no name in the header (row {line}); name "
+            "the column, or set layout.first_row if the header is another row"
+        )
+        return columns, sample[start + 1 :]
+
+    def _margin(self, sample: Sequence[Row]) -> int:
+        """Return the number of empty columns to the left of a table without a header.
+
+        The margin is ambiguous unless the values span exactly the declared columns.
+        """
+        used = [at for _, cells in sample for at, cell in enumerate(cells) if not is_blank(cell)]
+        return min(used) if used and max(used) - min(used) + 1 == len(self._layout.columns) else 0
+
+    def _record(
+        self, number: int, line: int, cells: Sequence[Any], columns: Mapping[int, str]
+    ) -> ReadResult:
+        fields: dict[str, Any] = dict.fromkeys(columns.values())
+        size, types = 0, {}
+        for at, cell in enumerate(cells):
+            name = columns.get(at)
+            if cell.value is None or (name is None and is_blank(cell) and not self._is_legacy):
+                continue
+            try:
+                if name is None:
+                    raise InvalidCell(self._outside)
+                value = fields[name] = self._value(cell, name)
+                if declared := declared_type(cell, self._layout.kinds.get(name, ""), value):
+                    types[name] = declared
+                size += len(value) if isinstance(value, str) else _NUMBER_BYTES
+                if size > self._bytes_max:
+                    raise InvalidCell(
+                        f"the row is longer than the limit of {self._bytes_max} characters"
+                    )
+            except InvalidCell as error:
+                cell_reference = (
+                    f"{self._title}!{import_openpyxl().utils.get_column_letter(at + 1)}{line}"
+                )
+                return BadRecord(
+                    number, line, str(error), self._row_text(cells), cell=cell_reference
+                )
+        content = self._row_text(cells) if self._fields else b""
+        return Record(number, line, fields, size, types=types, content=content)
+
+    def _row_text(self, cells: Sequence[Any]) -> bytes:
+        """Return a row with tabs between its cells, up to the size limit of a record."""
+        texts, left = [], self._bytes_max
+        for cell in cells:
+            texts.append("" if cell.value is None else str(cell.value)[:left])
+            left -= len(texts[-1])
+        return "\t".join(texts).rstrip("\t").encode(errors="replace")
+
+    def _value(self, cell: Any, name: str) -> Any:
+        kind = self._layout.kinds.get(name, "")
+        if not kind and (field := self._fields.get(name) or self._fields.get(name.casefold())):
+            return value_for(cell, field.family)
+        if not kind and not is_blank(cell):
+            self._check_untyped(cell, name)
+        return typed_value(cell, kind)
+
+    def _check_untyped(self, cell: Any, name: str) -> None:
+        """Warn if a cell of a column without a kind may not be read as its author meant it."""
+        is_text = isinstance(cell.value, str)
+        if self._is_text.setdefault(name, is_text) != is_text:
+            self._report.warn(
+                f"column {name} has both text and other cells; to get one type, set the column "
+                "in layout.kinds"
+            )
+        if cell.value and padded_digits(cell).startswith("0"):
+            self._report.warn(
+                f"Excel shows the numbers of column {name} with leading zeros; to keep them, set "
+                "the column to `text` in layout.kinds"
+            )

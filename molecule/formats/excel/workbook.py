@@ -1,0 +1,196 @@
+"""Open a sheet with openpyxl and iterate over its rows."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from io import BytesIO
+from itertools import islice
+from typing import Any, Final
+
+from molecule.formats.excel.archive_limits import has_formulas
+from molecule.formats.excel.cells import EAST_ASIAN_DATE_FORMATS
+from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
+from molecule.formats.records import ReadOptions, UnreadableInput
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import install_hint
+
+MESSAGE_LENGTH_MAX: Final = 120
+_COVER_NAME: Final = re.compile(
+    r"read ?me|cover(?: ?(?:page|sheet))?|title(?: page)?|about|info(?:rmation)?|instructions|"
+    r"notes|deckblatt|hinweise",
+    re.IGNORECASE,
+)
+_COVER_ROWS_MAX: Final = 30
+
+Row = tuple[int, Sequence[Any]]
+"""A 1-based row number and the row's cells, starting at column A."""
+
+
+def import_openpyxl() -> Any:
+    """Import and return `openpyxl`. Raises `StepError` (permanent) if it is not installed."""
+    try:
+        import openpyxl
+    except ImportError:
+        raise missing_library_error("openpyxl") from None
+    return openpyxl
+
+
+def missing_library_error(name: str) -> StepError:
+    """Return the error for an Excel library that is not installed on this node."""
+    return StepError(
+        f"format excel requires the {name} library, which is not installed on this node; "
+        f"{install_hint('excel')}",
+        error_class=ErrorClass.PERMANENT,
+        error_code="missing_library",
+    )
+
+
+def sheet_rows(
+    content: bytes, layout: ExcelLayout, options: ReadOptions
+) -> tuple[str, Iterator[Row], int]:
+    """Return the selected sheet's name and rows, and the number of rows on a skipped cover sheet.
+
+    Raises `UnreadableInput`.
+    """
+    is_computed, report = has_formulas(content), options.report
+    sheet = _open_sheet(content, layout, computed=True)
+    others = [
+        each
+        for each in sheet.parent.worksheets
+        if each is not sheet and each.sheet_state == "visible"
+    ]
+    skipped = None
+    if len(others) == 1 and not layout.sheet and not options.is_legacy:
+        skipped = _cover_rows(sheet, others[0], layout)
+    if skipped is not None:
+        report.warn(
+            f"the sheet {sheet.title} has no table, so the sheet {others[0].title} is read; set "
+            "layout.sheet to choose a sheet"
+        )
+        sheet = others[0]
+        report.layout["sheet"] = sheet.title
+        layout = replace(layout, sheet=sheet.title)
+    elif others and not layout.sheet:
+        report.layout["sheet"] = sheet.title
+        names = ", ".join(each.title for each in others)[:MESSAGE_LENGTH_MAX]
+        report.warn(
+            f"only the sheet {sheet.title} is read, and not {names}; set layout.sheet to choose a "
+            "sheet"
+        )
+    rows = _numbered_rows(sheet)
+    if is_computed:
+        formulas = _numbered_rows(_open_sheet(content, layout, computed=False))
+        rows = _mark_uncomputed(rows, formulas, is_legacy=options.is_legacy)
+    return sheet.title, rows, skipped or 0
+
+
+def _cover_rows(first: Any, second: Any, layout: ExcelLayout) -> int | None:
+    """Return the number of non-empty rows of `first` if it is only a cover for the table `second`.
+
+    A column of text can also be a table, so a cover that is not empty must have a typical name.
+    """
+    second.reset_dimensions()
+    cover, table = (
+        list(islice(filter(None, map(_values, _numbered_rows(sheet))), _COVER_ROWS_MAX))
+        for sheet in (first, second)
+    )
+    is_cover = not cover or (
+        _COVER_NAME.fullmatch(first.title.strip())
+        and len(layout.columns) != 1
+        and len(cover) < _COVER_ROWS_MAX
+        and all(len(values) == 1 for values in cover)
+    )
+    return len(cover) if is_cover and any(len(values) > 1 for values in table) else None
+
+
+def _values(row: Row) -> list[Any]:
+    return [cell.value for cell in row[1] if cell.value is not None]
+
+
+def _load_workbook(content: bytes, *, computed: bool) -> Any:
+    """Load a workbook as `openpyxl.load_workbook` does, with two corrections."""
+    openpyxl = import_openpyxl()
+    constants = openpyxl.xml.constants
+    reader = openpyxl.reader.excel.ExcelReader(
+        BytesIO(content), read_only=True, data_only=computed, keep_links=False
+    )
+
+    def read_strings() -> None:
+        # openpyxl removes every `x005F_`, after which an escape and its literal text look alike.
+        if (part := reader.package.find(constants.SHARED_STRINGS)) is None:
+            return
+        with reader.archive.open(part.PartName[1:]) as source:
+            for _, node in openpyxl.xml.functions.iterparse(source):
+                if node.tag == f"{{{constants.SHEET_MAIN_NS}}}si":
+                    reader.shared_strings.append(openpyxl.cell.text.Text.from_tree(node).content)
+                    node.clear()
+
+    reader.read_strings = read_strings
+    reader.read()
+    book = reader.wb
+    # openpyxl has no public way to declare further date formats.
+    book._date_formats = set(book._date_formats) | {  # noqa: SLF001
+        at
+        for at, style in enumerate(book._cell_styles)  # noqa: SLF001
+        if style.numFmtId in EAST_ASIAN_DATE_FORMATS
+    }
+    return book
+
+
+def _open_sheet(content: bytes, layout: ExcelLayout, *, computed: bool) -> Any:
+    """Open the selected sheet. If `computed`, cells hold saved results instead of formulas."""
+    book = _load_workbook(content, computed=computed)
+    sheets = {sheet.title: sheet for sheet in book.worksheets}
+    visible = [sheet for sheet in sheets.values() if sheet.sheet_state == "visible"]
+    if layout.sheet and layout.sheet not in sheets:
+        sheet_names = ", ".join(sheets)[:MESSAGE_LENGTH_MAX]
+        raise UnreadableInput(
+            f"the workbook has no sheet named {layout.sheet}; its sheets are {sheet_names}"
+        )
+    if not sheets:
+        raise UnreadableInput("the workbook has no sheets")
+    sheet = sheets[layout.sheet] if layout.sheet else (visible or list(sheets.values()))[0]
+    # The dimensions that a file declares are often wrong and would truncate the sheet.
+    sheet.reset_dimensions()
+    return sheet
+
+
+def _numbered_rows(sheet: Any) -> Iterator[Row]:
+    for number, cells in enumerate(sheet.iter_rows(), start=1):
+        if number > ROWS_MAX or len(cells) > COLUMNS_MAX:
+            raise UnreadableInput(
+                f"the sheet exceeds Excel's limit of {ROWS_MAX} rows or {COLUMNS_MAX} columns"
+            )
+        yield number, cells
+
+
+def _mark_uncomputed(
+    rows: Iterator[Row], formula_rows: Iterator[Row], *, is_legacy: bool
+) -> Iterator[Row]:
+    """Mark formulas that have no saved result, which would otherwise look like empty cells.
+
+    A cell of type `str` without a value is a formula whose result is the empty string.
+    """
+    for (number, cells), (_, formulas) in zip(rows, formula_rows, strict=True):
+        yield (
+            number,
+            [
+                _NOT_COMPUTED
+                if cell.value is None
+                and formula.data_type == "f"
+                and (is_legacy or cell.data_type != "str")
+                else cell
+                for cell, formula in zip(cells, formulas, strict=True)
+            ],
+        )
+
+
+class _NotComputed:
+    """A placeholder for a cell whose formula was saved without a result."""
+
+    value = "formula"
+    data_type = "f"
+
+
+_NOT_COMPUTED: Final = _NotComputed()

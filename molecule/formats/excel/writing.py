@@ -1,0 +1,175 @@
+"""Write documents as one Excel sheet, with a header and one row per document.
+
+Strings are always written as text, so external data can never become a formula. A value that Excel
+would truncate, round or alter raises a data error. Equal documents produce equal bytes.
+
+A decimal, date or timestamp of the source becomes such a cell, or text if Excel cannot hold it.
+"""
+
+import datetime as dt
+import re
+from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
+from io import BytesIO
+from typing import Any, Final
+
+from molecule.expression.expression import data_error
+from molecule.formats import decimal_strings
+from molecule.formats.excel.cells import DIGITS
+from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
+from molecule.formats.excel.workbook import missing_library_error
+from molecule.formats.writers import excel_sheet
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.field_types import Family, parse
+
+_TEXT_LENGTH_MAX: Final = 32_767
+_UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
+_CELLS_IN_MEMORY_MAX: Final = 200_000
+_FIRST_YEAR: Final = 1900
+_FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
+_KINDS: Final = {
+    **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),
+    Family.DATE: "date",
+    Family.TIMESTAMP: "date_time",
+}
+_BELOW_MILLISECONDS: Final = re.compile(r"[.,][0-9]{3}0*[1-9]")
+_NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
+
+
+def write_excel(
+    names: Sequence[str],
+    batches: Iterable[Rows],
+    count: int,
+    layout: ExcelLayout,
+    output: Callable[[bytes], None],
+) -> None:
+    """Write an .xlsx file with `count` rows and the columns `names`. Raises `StepError` (data)."""
+    try:
+        import xlsxwriter
+    except ImportError:
+        raise missing_library_error("xlsxwriter") from None
+    if count + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
+        limit = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
+        fix = "write several files with `size` on `combine`, or use another format"
+        raise data_error(f"format excel: the data exceeds {limit}; {fix}", field="format")
+    file = BytesIO()
+    book = xlsxwriter.Workbook(file, {"in_memory": True})
+    book.set_properties({"created": _FIXED_CREATION_TIME})
+    sheet = book.add_worksheet(layout.sheet or None)
+    forms = {kind: book.add_format({"num_format": form}) for kind, form in _NUMBER_FORMATS.items()}
+    if count * len(names) <= _CELLS_IN_MEMORY_MAX:
+        _Writer(sheet, forms, layout).write_table(names, batches)
+        book.close()
+        output(file.getvalue())
+        return
+    for at, form in enumerate(forms.values()):
+        sheet.write_blank(0, at, None, form)  # A workbook contains only the formats that it uses.
+    book.close()
+    lines = range(layout.first_row - 1, layout.first_row - 1 + layout.has_header + count)
+    with excel_sheet.replacing_cells(file.getvalue(), lines, len(names), output) as streamed:
+        _Writer(streamed, forms, layout).write_table(names, batches)
+
+
+class _Writer:
+    def __init__(self, sheet: Any, forms: dict[str, Any], layout: ExcelLayout) -> None:
+        self._sheet = sheet
+        self._forms = forms
+        self._layout = layout
+
+    def write_table(self, names: Sequence[str], batches: Iterable[Rows]) -> None:
+        """Write the header and the rows."""
+        first, kinds = self._layout.first_row - 1, self._layout.kinds
+        if self._layout.has_header:
+            for at, name in enumerate(names):
+                self.write(first, at, name, "text", name=name)
+            first += 1
+        rows = (pair for one in batches for pair in zip(one.values(), one.row_types(), strict=True))
+        for line, (row, types) in enumerate(rows, first):
+            for at, name in enumerate(names):
+                if (value := row.get(name)) is None:
+                    continue
+                kind = kinds.get(name, "")
+                if not kind and name in types and (source := _KINDS.get(parse(types[name]).family)):
+                    try:
+                        self._write(line, at, value, source)
+                        continue
+                    except ValueError:
+                        kind = "text"
+                self.write(line, at, value, kind, name=name)
+
+    def write(self, line: int, column: int, value: Any, kind: str, *, name: str) -> None:
+        """Write one cell. `line` and `column` are 0-based."""
+        try:
+            self._write(line, column, value, kind or _kind_of(value))
+        except ValueError as error:
+            raise data_error(f"{name}: {error}", field=name) from None
+
+    def _write(self, line: int, column: int, value: Any, kind: str) -> None:
+        match kind:
+            case "boolean":
+                if not isinstance(value, bool):
+                    raise ValueError(f"expected true or false, got {_preview(value)}")  # noqa: TRY004
+                self._sheet.write_boolean(line, column, value)
+            case "number":
+                self._sheet.write_number(line, column, _number(value))
+            case "date" | "date_time":
+                at = _instant(value, kind)
+                self._sheet.write_datetime(line, column, at, self._forms[kind])
+            case _:
+                self._write_text(line, column, _text(value))
+
+    def _write_text(self, line: int, column: int, text: str) -> None:
+        if text.startswith("<r>") and text.endswith("</r>"):
+            # xlsxwriter would take this string for its own rich text markup and not escape it.
+            self._sheet.write_rich_string(line, column, "<", "r", text[2:])
+        else:
+            self._sheet.write_string(line, column, text)
+
+
+def _kind_of(value: Any) -> str:
+    if isinstance(value, bool):
+        return "boolean"
+    return "number" if isinstance(value, int | float) else "text"
+
+
+def _text(value: Any) -> str:
+    text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
+    if len(text) > _TEXT_LENGTH_MAX:
+        raise ValueError(
+            f"the string is longer than Excel's limit of {_TEXT_LENGTH_MAX} characters per cell"
+        )
+    if match := _UNWRITABLE.search(text):
+        raise ValueError(f"an Excel cell cannot contain the character {match[0]!r}")
+    return text
+
+
+def _number(value: Any) -> float:
+    text = decimal_strings.format_decimal(value)
+    number = float(text)
+    digits = text.replace(".", "").strip("-0")
+    if len(digits) > DIGITS or Decimal(repr(number)) != Decimal(text):
+        raise ValueError(
+            f"{text[:40]} has more digits than an Excel number can store (more than "
+            f"{DIGITS} digits); round it, or set the column to `text` in layout.kinds"
+        )
+    return number
+
+
+def _instant(value: Any, kind: str) -> dt.date:
+    try:
+        instant = (
+            dt.date.fromisoformat(value) if kind == "date" else dt.datetime.fromisoformat(value)
+        )
+    except (TypeError, ValueError):
+        raise ValueError(
+            f"expected an ISO 8601 {kind.replace('_', ' and ')}, got {_preview(value)}"
+        ) from None
+    if isinstance(instant, dt.datetime) and (instant.tzinfo or _BELOW_MILLISECONDS.search(value)):
+        raise ValueError(f"Excel cannot store time zones or microseconds, got {_preview(value)}")
+    if instant.year < _FIRST_YEAR:
+        raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_preview(value)}")
+    return instant
+
+
+def _preview(value: Any) -> str:
+    return repr(value)[:40]

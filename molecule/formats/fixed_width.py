@@ -1,0 +1,154 @@
+"""Read and write fixed-width files, with one record per line.
+
+Widths count characters, not bytes. When reading, a line that does not match the layout is a bad
+record, reported with its column. When writing, a value that does not fit is a data error; values
+are never truncated.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from molecule.expression.expression import data_error
+from molecule.formats import decimal_strings
+from molecule.formats.layouts import Column, FixedLayout
+from molecule.formats.records import (
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    Record,
+)
+from molecule.formats.text_input import NumberedLine, invalid_charset
+
+
+class _InvalidLine(ValueError):
+    """A line does not match the layout. `column` is the 1-based position, or 0 if unknown."""
+
+    def __init__(self, reason: str, column: int = 0) -> None:
+        super().__init__(reason)
+        self.column = column
+
+
+def fixed_width_records(
+    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
+) -> Iterator[ReadResult]:
+    """Yield each line as a mapping of column names to strings, skipping empty lines."""
+    number = 0
+    for line, content in lines:
+        if not content.strip(b"\r\n\x1a"):
+            number += b"\x1a" in content  # Every line that is not empty has a number.
+            continue
+        try:
+            if len(content) > options.record_bytes_max:
+                raise _InvalidLine(
+                    f"the line is longer than the limit of {options.record_bytes_max} bytes"
+                )
+            value = _parse_line(_decode_line(content, options), layout)
+            yield Record(number, line, value, len(content), content=content)
+        except _InvalidLine as error:
+            yield BadRecord(number, line, str(error), content, error.column)
+        number += 1
+
+
+def _decode_line(content: bytes, options: ReadOptions) -> str:
+    try:
+        return content.decode(options.codec).removesuffix("\n").removesuffix("\r")
+    except UnicodeDecodeError as error:
+        before = len(content[: error.start].decode(options.codec))
+        raise _InvalidLine(invalid_charset(options.charset, "byte sequence"), before + 1) from None
+
+
+def _parse_line(text: str, layout: FixedLayout) -> dict[str, str]:
+    if layout.trimmed:
+        text = text.ljust(layout.code_width)
+    code = text[: layout.code_width]
+    columns = layout.records.get(code)
+    if columns is None:
+        raise _InvalidLine(f"the record code {code!r} is not defined in layout.records", 1)
+    width = sum(column.width for column in columns)
+    if len(text) < width:
+        if not layout.trimmed:
+            raise _InvalidLine(
+                f"the line has {len(text)} characters, but the layout requires {width}",
+                len(text) + 1,
+            )
+        text = text.ljust(width)
+    if text[width:].strip(" "):
+        raise _InvalidLine(
+            f"unexpected data after the last column, which ends at position {width}", width + 1
+        )
+    fields, at = {}, 0
+    for column in columns:
+        try:
+            fields[column.name] = _parse_field(text[at : at + column.width], column)
+        except ValueError as error:
+            raise _InvalidLine(f"{column.name}: {error}", at + 1) from None
+        at += column.width
+    return fields
+
+
+def _parse_field(text: str, column: Column) -> str:
+    if column.is_number:
+        number = text.strip(" ")
+        return decimal_strings.insert_implied_point(number, column.decimals) if number else ""
+    return text.rstrip(column.pad) if column.align == "left" else text.lstrip(column.pad)
+
+
+def format_fixed_width(rows: list[Any], layout: FixedLayout) -> str:
+    """Format the rows as lines. Raises `StepError` (data) if a value does not fit."""
+    return "".join(_format_line(row, layout) + layout.line_end for row in rows)
+
+
+def _format_line(row: Any, layout: FixedLayout) -> str:
+    if not isinstance(row, dict):
+        raise data_error(
+            "format fixed_width requires each document to be an object", field="format"
+        )
+    columns = _columns(row, layout)
+    unknown = row.keys() - {column.name for column in columns}
+    if unknown:
+        name = min(unknown)
+        raise data_error(
+            f"{name}: this field is not a column in the layout; remove the field or add the column",
+            field=name,
+        )
+    line = "".join(_format_field(row.get(column.name), column) for column in columns)
+    # Keep one space, because an empty line is skipped when reading.
+    return line.rstrip(" ") or " " if layout.trimmed else line
+
+
+def _columns(row: Mapping[str, Any], layout: FixedLayout) -> tuple[Column, ...]:
+    if not layout.code_width:
+        return layout.records[""]
+    name = next(iter(layout.records.values()))[0].name
+    columns = layout.records.get(str(row.get(name)))
+    if columns is None:
+        codes = ", ".join(layout.records)
+        raise data_error(
+            f"{name}: must be one of the record codes in layout.records: {codes}", field=name
+        )
+    return columns
+
+
+def _format_field(value: Any, column: Column) -> str:
+    if value is None or value == "":
+        return (" " if column.is_number else column.pad) * column.width
+    try:
+        if column.is_number:
+            text = decimal_strings.remove_implied_point(
+                decimal_strings.format_decimal(value), column.decimals
+            )
+        else:
+            text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
+        if "\n" in text or "\r" in text:
+            raise ValueError("a fixed-width value cannot contain a line break")
+        if len(text) > column.width:
+            raise ValueError(
+                f"the value has {len(text)} characters, but the column width is {column.width}"
+            )
+    except ValueError as error:
+        raise data_error(f"{column.name}: {error}", field=column.name) from None
+    if column.is_number and column.pad == "0":
+        return text.zfill(column.width)  # `zfill` puts the zeros after a minus sign.
+    if column.align == "left":
+        return text.ljust(column.width, column.pad)
+    return text.rjust(column.width, column.pad)

@@ -1,0 +1,193 @@
+"""Prepare the bytes of a text format for its reader: select the charset and split the lines.
+
+Every decision depends only on the start of the input and not on the size of its chunks, so a
+resumed reader comes to the same result.
+"""
+
+import codecs
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
+from io import BytesIO
+from itertools import chain
+from typing import Final, TypeVar
+
+from molecule.formats.records import TRANSCODED_CHARSETS, ReadOptions, UnreadableInput
+
+_T = TypeVar("_T")
+
+NumberedLine = tuple[int, bytes]
+"""A 1-based line number, and the line with its line ending."""
+
+_BYTE_ORDER_MARKS: Final[Mapping[bytes, str]] = {
+    codecs.BOM_UTF8: "utf-8",
+    codecs.BOM_UTF32_LE: "utf-32",  # It starts with the mark of UTF-16, so it is tested first.
+    codecs.BOM_UTF32_BE: "utf-32",
+    codecs.BOM_UTF16_LE: "utf-16",
+    codecs.BOM_UTF16_BE: "utf-16",
+}
+_UNMARKED_UTF16: Final[Mapping[bytes, re.Pattern[bytes]]] = {
+    codecs.BOM_UTF16_LE: re.compile(rb"(?:[\t-~]\0){4}"),
+    codecs.BOM_UTF16_BE: re.compile(rb"(?:\0[\t-~]){4}"),
+}
+_CHARSET_PROBE_BYTES: Final = 8
+_LINE_PROBE_BYTES: Final = 64 * 1024
+_GROUP_BYTES: Final = 256 * 1024
+
+
+def peek(
+    items: Iterable[_T], weight: Callable[[_T], int], enough: int
+) -> tuple[list[_T], Iterator[_T], bool]:
+    """Return the first items up to a total weight, the others, and whether the input ended.
+
+    An `UnreadableInput` is postponed to the others, so the items before the damage are not lost.
+    """
+    rest, first = iter(items), []
+    try:
+        for item in rest:
+            first.append(item)
+            enough -= weight(item)
+            if enough <= 0:
+                return first, rest, False
+    except UnreadableInput as error:
+        return first, _raising(error), False
+    return first, rest, True
+
+
+def _raising(error: UnreadableInput) -> Iterator[_T]:
+    yield from ()
+    raise error
+
+
+def marked_charset(content: bytes) -> str:
+    """Return the charset that a leading byte order mark selects, or "" if there is none."""
+    return next((name for mark, name in _BYTE_ORDER_MARKS.items() if content.startswith(mark)), "")
+
+
+def select_charset(
+    chunks: Iterable[bytes], options: ReadOptions
+) -> tuple[Iterator[bytes], ReadOptions]:
+    """Return the input in `options.codec`, and the options with the charset that applies.
+
+    A byte order mark (BOM) overrides the configured charset, because every non-ASCII character
+    would otherwise be garbled. The mark is removed, except for UTF-8 in the `text` format.
+    """
+    first, rest, _ = peek(chunks, len, _CHARSET_PROBE_BYTES)
+    beginning = b"".join(first)
+    is_text = options.format == "text"
+    if not options.is_text and (not is_text or options.charset == "utf-16"):
+        missing = (mark for mark, start in _UNMARKED_UTF16.items() if start.match(beginning))
+        beginning = next(missing, b"") + beginning
+    charset = marked_charset(beginning)
+    if charset:
+        options.report.detected["charset"] = charset
+    elif options.format in {"json", "json_lines"}:
+        charset = "utf-8"
+    options = replace(options, charset=charset or options.charset)
+    if not is_text:
+        beginning = beginning.removeprefix(codecs.BOM_UTF8)
+    rest = chain((beginning,), rest)
+    if options.charset in TRANSCODED_CHARSETS:
+        return transcode_to_utf8(rest, options.charset), options
+    if options.charset not in {"utf-8", "ascii"}:
+        return _warn_if_utf8(rest, options), options
+    return rest, options
+
+
+def _warn_if_utf8(chunks: Iterator[bytes], options: ReadOptions) -> Iterator[bytes]:
+    """Pass the chunks through. Text in a single-byte charset is almost never valid UTF-8."""
+    decoder, is_ascii = codecs.getincrementaldecoder("utf-8")(), True
+    for chunk in chunks:
+        yield chunk
+        try:
+            is_ascii &= decoder.decode(chunk).isascii()
+        except UnicodeDecodeError:
+            yield from chunks
+            return
+    if not is_ascii:
+        options.report.warn(
+            f"the bytes are valid UTF-8, but `charset` is {options.charset}, so characters "
+            "outside ASCII are probably garbled; set `charset: utf-8`"
+        )
+
+
+def invalid_charset(charset: str, where: str) -> str:
+    """Return the reason for rejecting bytes that are invalid in the charset."""
+    reason = f"invalid {charset} {where}"
+    if charset in TRANSCODED_CHARSETS:
+        return reason
+    example = "windows-1252" if charset == "utf-8" else "utf-8"
+    return f"{reason}; set `charset` to the file's encoding, such as {example}"
+
+
+def transcode_to_utf8(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
+    """Transcode the input from `charset` to UTF-8.
+
+    An unpaired UTF-16 surrogate is passed through as invalid UTF-8, so only its own record fails.
+    """
+    decoder = codecs.getincrementaldecoder(charset)("surrogatepass")
+    try:
+        for chunk in chunks:
+            yield decoder.decode(chunk).encode("utf-8", "surrogatepass")
+        yield decoder.decode(b"", final=True).encode("utf-8", "surrogatepass")
+    except UnicodeDecodeError as error:
+        raise UnreadableInput(f"invalid {charset}: {error.reason}") from None
+    except UnicodeError as error:  # UTF-16 without a byte order mark
+        raise UnreadableInput(f"invalid {charset}: {error}") from None
+
+
+def detect_cr_lines(chunks: Iterable[bytes], quote: str = "") -> tuple[Iterator[bytes], bool]:
+    """Return the input, and whether its first line ends with CR alone.
+
+    Line breaks between two `quote` characters do not count.
+    """
+    first, rest, is_whole = peek(chunks, len, _LINE_PROBE_BYTES + 1)
+    probe = b"".join(first)[: _LINE_PROBE_BYTES + 1]
+    mark = re.escape(quote.encode())
+    quoted = rb"(?<!\w)%b[^%b]*%b|" % (mark, mark, mark) if quote else b""
+    ends = (match for match in re.finditer(quoted + rb"(\r*\n|\r)", probe) if match[1])
+    end = next(ends, None)
+    is_cr = end is not None and end[1] == b"\r" and (is_whole or end.end() < len(probe))
+    return chain(first, rest), is_cr
+
+
+def lines(chunks: Iterable[bytes], bytes_max: int, *, at_cr: bool = False) -> Iterator[bytes]:
+    """Yield lines with their line endings, truncating long lines to `bytes_max + 1` bytes.
+
+    A line ends at LF, and also at a lone CR if `at_cr` is set.
+    """
+    return chain.from_iterable(line_groups(chunks, bytes_max, at_cr=at_cr))
+
+
+def line_groups(chunks: Iterable[bytes], bytes_max: int, *, at_cr: bool) -> Iterator[list[bytes]]:
+    """Yield the result of `lines` in lists of bounded size, none of them empty."""
+    partial = bytearray()
+    ends = (b"\n", b"\r") if at_cr else b"\n"
+    pieces: Iterable[bytes] = (
+        chunk[at : at + _GROUP_BYTES]
+        for chunk in chunks
+        for at in range(0, len(chunk), _GROUP_BYTES)
+    )
+    for piece in filter(None, _without_split_crlf(pieces) if at_cr else pieces):
+        group = piece.splitlines(keepends=True) if at_cr else BytesIO(piece).readlines()
+        unfinished = b"" if piece.endswith(ends) else group.pop()
+        if len(piece) > bytes_max:
+            group = [line[: bytes_max + 1] for line in group]
+        if group and partial:
+            group[0] = bytes(partial) + group[0][: bytes_max + 1 - len(partial)]
+            partial.clear()
+        partial += unfinished[: bytes_max + 1 - len(partial)]
+        if group:
+            yield group
+    if partial:
+        yield [bytes(partial)]
+
+
+def _without_split_crlf(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Move a CR from the end of a chunk to the next one, which may start with its LF."""
+    held = b""
+    for chunk in chunks:
+        joined = held + chunk
+        held = b"\r" if joined.endswith(b"\r") else b""
+        yield joined.removesuffix(held)
+    yield held

@@ -1,0 +1,74 @@
+"""Decide how a text file spells the numbers, dates and booleans of a schema's fields."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from decimal import Decimal
+from functools import partial
+from typing import Any, Final
+
+from molecule.formats.delimited.date_formats import DateFormat
+from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.delimited.typed_values import FieldTypes
+from molecule.model import field_types
+from molecule.model.errors import InvalidConfig
+from molecule.model.field_types import Family
+from molecule.model.shapes import Shape
+
+_KINDS: Final = {
+    **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),
+    **dict.fromkeys((Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE), "date_time"),
+    Family.DATE: "date",
+    Family.BOOLEAN: "boolean",
+}
+
+
+def format_settings(shape: Shape) -> Mapping[str, Any]:
+    """Return the settings in a shape's `format` annotation."""
+    settings = shape.annotations.get("format")
+    return settings if isinstance(settings, Mapping) else {}
+
+
+def parsers(record: Shape, layout: object) -> dict[str, Callable[[str], Any]]:
+    """Return a parser for each field with a special notation. Raises `InvalidConfig`."""
+    return {
+        name: partial(notation.parse, kind=_KINDS[field.family])
+        for name, field in record.fields.items()
+        if (notation := _notation(name, field, layout))
+    }
+
+
+def formatters(record: Shape, layout: object) -> dict[str, Callable[[Any], str]]:
+    """Return a function for each field that `str` would spell wrongly. It raises `ValueError`."""
+    result: dict[str, Callable[[Any], str]] = {}
+    for name, field in record.fields.items():
+        notation, kind = _notation(name, field, layout), _KINDS.get(field.family)
+        if field.family in (Family.DECIMAL, Family.FLOAT):
+            point = layout.decimal if notation and isinstance(layout, CsvLayout) else "."
+            places = field_types.parse(field.type).scale
+            result[name] = partial(number_text, places=places, point=point)
+        elif notation:
+            result[name] = partial(notation.format, kind=kind)
+    return result
+
+
+def number_text(number: Any, places: int = 0, point: str = ".") -> str:
+    """Return all digits of a number, without an exponent and with at least so many places."""
+    text = str(number)
+    whole, _, fraction = (format(Decimal(text), "f") if "e" in text else text).partition(".")
+    fraction = fraction.rstrip("0").ljust(places, "0")
+    return f"{whole}{point}{fraction}" if fraction else whole
+
+
+def _notation(name: str, field: Shape, layout: object) -> FieldTypes | None:
+    csv, kind = layout if isinstance(layout, CsvLayout) else CsvLayout(), _KINDS.get(field.family)
+    if kind is None or csv.kinds.get(name, "text") != "text":  # The CSV reader converts those.
+        return None
+    if kind.startswith("date") and (pattern := format_settings(field).get("date_format")):
+        try:
+            own = DateFormat(str(pattern), has_time=kind == "date_time")
+        except ValueError as error:
+            raise InvalidConfig(f"schema: {name}: format.date_format: {error}") from None
+        csv = replace(csv, date_formats={kind: own})
+    is_local_number = kind == "number" and (csv.decimal != "." or csv.thousands)
+    is_special = is_local_number or kind == "boolean" or kind in csv.date_formats
+    return FieldTypes(csv) if is_special else None

@@ -1,0 +1,142 @@
+"""Write documents as XML, in the structure that the reader produces.
+
+Key order does not survive storage, so children are written in the order of `layout.order`, or else
+sorted by name. Equal documents therefore produce equal bytes.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from molecule.expression.expression import data_error
+from molecule.formats import decimal_strings
+from molecule.formats.xml.layout import XmlLayout
+from molecule.formats.xml.names import TEXT, import_etree
+
+_DEPTH_MAX: Final = 100
+_XML_CHARSET_NAMES: Final = {"cp437": "IBM437", "cp850": "IBM850"}
+"""Charsets whose name in an XML declaration differs from ours."""
+
+
+def format_xml(
+    batches: Iterable[list[Any]], count: int, layout: XmlLayout, charset: str
+) -> Iterator[str]:
+    """Yield `count` rows as record elements, nested in the ancestors from `layout.record`.
+
+    Raises `StepError` (data). Characters outside the charset can occur in text, but never in names.
+    """
+    writer = _Writer(layout, charset)
+    binding = layout.binding
+    *ancestors, record = (*binding.ancestors, binding.record.name) if binding else layout.record
+    if not ancestors and count != 1:
+        message = (
+            f"{count} documents need an enclosing root element; use a path such as "
+            f"`record: ROOT/{record}`"
+        )
+        raise data_error(f"layout.record: {message}", field="format")
+    yield f'<?xml version="1.0" encoding="{_XML_CHARSET_NAMES.get(charset, charset)}"?>\n'
+    if binding:
+        from molecule.formats.xml.bound_writing import format_records
+
+        yield from format_records(batches, binding, charset)
+        return
+    end_tags = [] if count else [_format_tree([], writer, ancestors, record)]
+    for index, rows in enumerate(batches):
+        text, *names = _format_tree(rows, writer, ancestors, record).rsplit("</", len(ancestors))
+        end_tags = [f"</{name}" for name in names]
+        yield text.split(">", len(ancestors))[-1] if index else text
+    yield "".join(end_tags) + "\n"
+
+
+def _format_tree(rows: list[Any], writer: "_Writer", ancestors: list[str], record: str) -> str:
+    try:
+        root = parent = None
+        for name in ancestors:
+            parent = writer.element(parent, name)
+            root = parent if root is None else root
+        for row in rows:
+            element = writer.element(parent, record)
+            root = element if root is None else root
+            writer.fill(element, record, row, depth=1)
+    except ValueError as error:
+        raise data_error(f"format xml: {error}", field="format") from None
+    content: str = import_etree().tostring(root, encoding="unicode")
+    return content
+
+
+class _Writer:
+    def __init__(self, layout: XmlLayout, charset: str) -> None:
+        self._charset = charset
+        self._etree = import_etree()
+        self._layout = layout
+        self._has_paths = any("/" in name for name in layout.order)
+        names = layout.names
+        self._prefixes: dict[str | None, str] = {}
+        self._prefixes.update(names.namespaces)
+        if names.default:
+            self._prefixes[None] = names.default
+
+    def element(self, parent: Any, name: str) -> Any:
+        """Create an element as the last child of `parent`. Raises `ValueError` for a bad name."""
+        tag = self._tag(name)
+        # lxml neither undeclares the default namespace nor declares it again by itself.
+        default: dict[str | None, str] = {}
+        if self._layout.names.default and name.find(":") <= 0:
+            default[None] = self._layout.names.default if tag.startswith("{") else ""
+        if parent is None:
+            return self._etree.Element(tag, nsmap=self._prefixes | default)
+        return self._etree.SubElement(parent, tag, nsmap=default or None)
+
+    def fill(self, element: Any, name: str, value: Any, *, depth: int) -> None:
+        """Set an element's attributes, children and text from `value`. Raises `ValueError`."""
+        if depth > _DEPTH_MAX:
+            raise ValueError(f"{name}: the value is nested more than {_DEPTH_MAX} levels deep")
+        if not isinstance(value, Mapping):
+            element.text = _text(value, name)
+            return
+        if TEXT in value:
+            element.text = _text(value[TEXT], name)
+        attributes = sorted(key for key in value if key.startswith("_") and key != TEXT)
+        for key in attributes:
+            if value[key] is not None:
+                tag = self._tag(key[1:], is_attribute=True)
+                element.set(tag, _text(value[key], f"{name}.{key}"))
+        children = [key for key in value if not key.startswith("_")]
+        if children and element.text:
+            raise ValueError(f"{name}: an element cannot have both text and child elements")
+        for key in self._ordered(name, children):
+            inner = value[key] if isinstance(value[key], list) else [value[key]]
+            path = f"{name}/{key}" if self._has_paths else key
+            for item in inner:
+                if item is not None:
+                    self.fill(self.element(element, key), path, item, depth=depth + 1)
+
+    def _tag(self, name: str, *, is_attribute: bool = False) -> str:
+        # Text can use character references for what the charset lacks, but a name cannot.
+        name.encode(self._charset)
+        return self._layout.names.tag(name, is_attribute=is_attribute)
+
+    def _ordered(self, name: str, children: list[str]) -> list[str]:
+        while "/" in name and name not in self._layout.order:
+            name = name.partition("/")[2]
+        order = self._layout.order.get(name)
+        if order is None:
+            return sorted(children)
+        unknown = set(children) - set(order)
+        if unknown:
+            raise ValueError(
+                f"{name}.{min(unknown)}: this element is not listed in layout.order.{name}"
+            )
+        return sorted(children, key=order.index)
+
+
+def _text(value: Any, path: str) -> str:
+    if value is None:
+        return ""
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, str):
+        return value
+    try:
+        return decimal_strings.format_decimal(value)
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None

@@ -1,0 +1,162 @@
+"""XML, JSON arrays and Parquet give the same results when they are read as long files."""
+
+import json
+import random
+from dataclasses import replace
+
+import duckdb
+import pytest
+
+from molecule import scratch_files
+from molecule.formats.layouts import read_layout
+from molecule.formats.reading import read
+from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
+from molecule.formats.streaming.long_files import read_long
+from molecule.formats.xml import reading as xml_reading
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidConfig
+
+
+def outcome(reader, content, format_, layout=None, size=4_096, *, bytes_max=2_000):
+    """Return the values and errors, and the blocks that held some of the values."""
+    options = ReadOptions(format_, record_bytes_max=bytes_max, layout=read_layout(format_, layout))
+    chunks = [content[at : at + size] for at in range(0, len(content), size)]
+    results, blocks = [], []
+    try:
+        for record in reader(chunks, options):
+            if isinstance(record, RecordBlock):
+                results += record.value.values()
+                blocks.append(record.value)
+            else:
+                is_bad = isinstance(record, BadRecord)
+                results.append((record.place, record.reason) if is_bad else record.value)
+    except UnreadableInput as error:
+        results.append(str(error))
+    return results + options.report.warnings, blocks
+
+
+ODD_CHILDREN = [
+    "", "<b/>", "<b />", "<b></b>", "<b> </b>", "<b>&amp;lt;&lt;&gt;&quot;&apos;</b>",
+    "<b>&#65;</b>", "</row><row> </row><row>",
+    "<b>&x;</b>", "<b>a&b</b>", "<b>]]></b>", "<b>\x01</b>", "<b>\uffff</b>", "<b>\udcff</b>",
+    "<b>a\r\nb</b>", "<b>a\rb</b>", "<b x='1'>1</b>", "<b>1</b><b>2</b>", "<b><c>1</c></b>", "text",
+    "<b><![CDATA[</row><row><a>1</a></row>]]></b>", "<_b>1</_b>", "<row><a>1</a></row>", "<b>1</c>",
+    "<c>1</c><b>2</b>", "<p:b>1</p:b>", "<b>a>b/></b>", f"<b>{'x' * 5_000}</b>", "\u00a0",
+]  # fmt: skip
+ROWS = "<row><a>0</a></row>" * 40
+ODD_SIBLINGS = [f"<!-- {ROWS} -->", f"<other>{ROWS}</other>", f"<?pi {ROWS}?>", "<row/>", "text"]
+PROLOGS = [
+    "", "<?xml version='1.0'?>\n", '<?xml version="1.0" encoding="UTF-8"?>',
+    '<?xml version="1.0" encoding="ISO-8859-1"?>', "<!DOCTYPE rows [<!ATTLIST a x CDATA 'y'>]>",
+]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [{"record": "row"}, {"record": "rows/row"}, {"record": "row", "lists": ["c"]}],
+    ids=str,
+)
+def test_xml_blocks_agree_with_the_parser_on_messy_files(layout, monkeypatch):
+    monkeypatch.setattr(xml_reading, "_FEED_BYTES", 512)
+    rng, blocks = random.Random(str(layout)), 0
+    for odd in ODD_CHILDREN * 2:
+        space = rng.choice(["", "\n", "\r\n  "])
+        rows = [
+            f"<row>{space}<a>é{n}</a>{odd if rng.random() < 0.04 else '<b>x</b>'}{space}"
+            f"{'<c>1</c>' * (n % 2)}</row>{rng.choice(ODD_SIBLINGS) * (rng.random() < 0.01)}"
+            for n in range(70)
+        ]
+        root = rng.choice(["<rows>", "<rows xmlns='urn:a'>"])
+        end = rng.choice(["</rows>", "<row>mixed<a/></row></rows>", ""])
+        text = rng.choice(PROLOGS) + root + space.join(rows) + end
+        content = text.encode(errors="surrogateescape")
+        actual, used = outcome(read_long, content, "xml", layout)
+        expected = outcome(read, content, "xml", layout)[0]
+        if "is not declared" in str(expected[-1]):  # It is noticed once per feed.
+            actual, expected = actual[-1], expected[-1]
+        assert repr(actual) == repr(expected), content
+        blocks += len(used)
+    assert blocks or "lists" in layout
+
+
+ITEMS = (
+    '[{"a": "]}\\\\", "b\\"": [1, {"c": "é\\"["}]},'
+    " 12345678901234567890123, -0.10000000000000000001,"
+    '\n"x\\\\\\"", [], {}, null, true, "", [[1], 2]]'
+)
+
+
+@pytest.mark.parametrize("size", [1, 2, 3, 7, 1_000])
+@pytest.mark.parametrize(
+    ("text", "path"),
+    [
+        (f"\ufeff {ITEMS}\n", "$"),
+        (
+            f'{{"items": {ITEMS}, "data": {{"n": 1, "it\\u0065ms": {ITEMS}, "z": "]"}}}}',
+            "data/items",
+        ),
+    ],
+    ids=["top", "nested"],
+)
+def test_json_items_are_those_of_the_whole_value(text, path, size):
+    actual, _ = outcome(read, text.encode(), "json", {"record": path}, size)
+    assert lossless_json.dumps(actual) == lossless_json.dumps(lossless_json.loads(ITEMS))
+
+
+def test_a_truncated_json_file_is_never_read_as_complete():
+    content = f'{{"items": {ITEMS}}}'.encode()
+    for length in range(len(content)):
+        assert "invalid JSON" in outcome(read, content[:length], "json", {"record": "items"})[0][-1]
+
+
+@pytest.mark.parametrize(
+    ("text", "path", "error"),
+    [
+        ('{"a": 1, "data": []}', "$", "is an object with the fields a, data"),
+        ('{"data": {"rows": []}}', "data/items", "data is an object with the fields rows"),
+        ("[1]", "items", "set layout.record to $"),
+        ('{"a": null}', "a", "a is neither an array nor an object"),
+        ('{"a": [], "a": []}', "a", "has the field a twice"),
+        ("[1,\n]", "$", "line 2: expected a value"),
+        ("[1 2]", "$", "expected ',' or ']'"),
+        ("[1]\n[2]", "$", "set `format: json_lines`"),
+    ],
+)
+def test_a_json_file_of_another_shape_is_explained(text, path, error):
+    assert error in outcome(read, text.encode(), "json", {"record": path})[0][-1]
+
+
+def test_reading_continues_after_an_invalid_json_item():
+    content = f'[1,\n{{"a": NaN}},\n{json.dumps(["x" * 50] * 99)},\n4]'.encode()
+    (first, invalid, long, last), _ = outcome(read, content, "json", {"record": "$"}, 100)
+    assert (first, invalid[0], last) == (1, "2", 4)
+    assert "JSON has no NaN" in invalid[1]
+    assert long == ("3", "the item is longer than the limit of 2000 bytes")
+
+
+def test_json_errors_name_the_layout():
+    assert "set layout.record" in outcome(read, b"[1, 2]", "json", bytes_max=3)[0][0]
+    with pytest.raises(InvalidConfig, match="such as data/items"):
+        read_layout("json", {"record": "$.items"})
+
+
+def test_parquet_blocks_have_the_values_of_rows_and_the_declared_types(tmp_path, monkeypatch):
+    monkeypatch.setattr(scratch_files, "_MEMORY_BYTES_MAX", 100)
+    path = tmp_path / "a.parquet"
+    duckdb.connect().execute(f"""COPY (
+        SELECT if(n = 1500, 9223372036854775807, n) AS id, if(n < 1000, null, 'é' || n) AS name,
+            (n / 4)::DECIMAL(9,2) AS price, DATE '2024-01-31' AS day, [n] AS list,
+            if(n = 2100, 'nan', '1.5')::DOUBLE AS ratio, repeat('x', if(n = 3100, 3000, 1)) AS note,
+            '2024-01-01 00:00:00.123456789'::TIMESTAMP_NS AS moment
+        FROM range(3200) AS t(n)) TO '{path}'""")
+
+    def spooling(chunks, options):
+        return read_long(chunks, replace(options, spool=scratch_files.spooled))
+
+    actual, (block,) = outcome(spooling, path.read_bytes(), "parquet")
+    assert repr(actual) == repr(outcome(read, path.read_bytes(), "parquet")[0])
+    assert len(block) == 3_000
+    assert [column.declared for column in block.columns.values()] == [
+        "BIGINT", "VARCHAR", "DECIMAL(9,2)", "DATE", "BIGINT[]", "DOUBLE", "VARCHAR",
+        "timestamp(9)",
+    ]  # fmt: skip
