@@ -16,6 +16,16 @@ MOVED: dict[str, str] = {
     "component.json_schema": "formats.schemas.json_schema",
     "component.reported_rows": "formats.reported_rows",
     "component.streaming_split": "formats.streaming_split",
+    "call_timeouts": "support.call_timeouts",
+    "child_processes": "support.child_processes",
+    "kernel_calls": "support.kernel_calls",
+    "pending_calls": "support.pending_calls",
+    "pipelining": "support.pipelining",
+    "protoc": "support.protoc",
+    "scratch_files": "support.scratch_files",
+    "shared_cluster_time": "support.shared_cluster_time",
+    "shared_config": "support.shared_config",
+    "tls_client": "support.tls_client",
 }
 """The current name of each moved module or package, below `molecule`."""
 

@@ -4,7 +4,7 @@ The supervisor starts it, passes its settings in environment variables, and outl
 is stateless, so it can be killed at any time. It imports no Raft, storage or gRPC code.
 """
 
-from molecule.shared_cluster_time import CLUSTER_TIME
+from molecule.support.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import startup_tuning
 
 # isort: split
@@ -22,7 +22,6 @@ from typing import Final
 import structlog
 import uvloop
 
-from molecule import kernel_calls
 from molecule.api import preloaded_application
 from molecule.api import server as api_server
 from molecule.api.certificate_reloader import CertificateReloader
@@ -34,6 +33,7 @@ from molecule.model.runtime import resource_shortages
 from molecule.rpc.local import frames
 from molecule.rpc.local.call_client import CallClient
 from molecule.rpc.local.gateway_client import SocketNodeClient
+from molecule.support import kernel_calls
 from molecule.telemetry import logs, otlp
 from molecule.worker.node_client import kernel_lease
 

@@ -27,12 +27,12 @@ from chaos.runner.recording_target import RecordingTarget
 from chaos.runner.servers import Server
 from chaos.runner.socket_owners import SocketOwners
 from chaos.runner.volumes import Volume
-from molecule import tls_client
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder, node_processes
 from molecule.cli.local.cluster_folder import Layout
 from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
 from molecule.cli.local.node_processes import ProcessIdentity, SessionMember
+from molecule.support import tls_client
 
 READY_WITHIN_S: Final = 180.0
 GONE_WITHIN_S: Final = 60.0

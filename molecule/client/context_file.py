@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from molecule import tls_client
 from molecule.client.errors import ContextError
+from molecule.support import tls_client
 
 CONTEXT_VARIABLE: Final = "MOLECULE_CONTEXT"
 TOKEN_VARIABLE: Final = "MOLECULE_TOKEN"  # noqa: S105

@@ -14,7 +14,6 @@ from pathlib import Path
 import structlog
 import uvloop
 
-from molecule import kernel_calls
 from molecule.config import NodeConfig
 from molecule.model.errors import BrokenInvariant, MoleculeError
 from molecule.node import exit_policy, recovery_mode
@@ -26,6 +25,7 @@ from molecule.node.standby import fence_files
 from molecule.node.wiring.startup import LaunchParameters, open_data
 from molecule.node.worker_runtime import WorkerRuntime
 from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, RECOVERY_VARIABLE
+from molecule.support import kernel_calls
 from molecule.telemetry import logs
 
 _log = structlog.get_logger()

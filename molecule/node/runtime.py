@@ -83,7 +83,7 @@ from molecule.node.workers.streams import WorkerStreams
 from molecule.raft.model.outbox import Role, SnapshotMark
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
-from molecule.shared_cluster_time import CLUSTER_TIME
+from molecule.support.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import otlp
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault

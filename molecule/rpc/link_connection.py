@@ -12,8 +12,8 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from molecule.model.errors import LimitExceeded, LinkDown, MoleculeError, OutcomeUnknown, Overloaded
-from molecule.pending_calls import PendingCalls
 from molecule.rpc import error_codec
+from molecule.support.pending_calls import PendingCalls
 from molecule.wire.v1.site_link_pb2 import LinkFrame
 
 _LENGTH_BYTES: Final = 4

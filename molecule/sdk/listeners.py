@@ -5,7 +5,7 @@ import ssl
 from molecule.connectors.http.auth import load_client_certificate
 from molecule.connectors.support.listening import SENDERS, ListenPort
 from molecule.model.naming.shared_groups import shared_group
-from molecule.scratch_files import EncryptedFile
+from molecule.support.scratch_files import EncryptedFile
 
 __all__ = ["SENDERS", "EncryptedFile", "ListenPort", "server_tls", "shared_group"]
 

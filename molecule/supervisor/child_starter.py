@@ -17,7 +17,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Final, Protocol
 
-from molecule import kernel_calls
+from molecule.support import kernel_calls
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _FORK_TIMEOUT_S: Final = 60.0

@@ -28,7 +28,7 @@ from pathlib import Path
 from types import CodeType
 from typing import Any, Final
 
-from molecule import kernel_calls
+from molecule.support import kernel_calls
 from molecule.worker.node_client import kernel_lease
 
 REQUEST_BYTES_MAX: Final = 262_144

@@ -7,7 +7,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from urllib3.util import create_urllib3_context
 
-from molecule import tls_client
+from molecule.support import tls_client
 
 
 class _PrivateCaAdapter(HTTPAdapter):

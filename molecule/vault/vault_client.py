@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from molecule import tls_client
 from molecule.model import error_text
 from molecule.model.errors import CredentialUnavailable, VaultUnavailable
 from molecule.model.settings.vault_settings import VaultSettings
+from molecule.support import tls_client
 
 
 class VaultClient:

@@ -18,7 +18,6 @@ import structlog
 import uvloop
 
 import molecule
-from molecule import kernel_calls
 from molecule.component import registry as registries
 from molecule.component.registry import Registry
 from molecule.config import Limits, NodeConfig
@@ -28,6 +27,7 @@ from molecule.formats import reading
 from molecule.model.errors import InvalidConfig, MoleculeError
 from molecule.rpc.local import frames, worker_client
 from molecule.rpc.message_queue import MessageQueue
+from molecule.support import kernel_calls
 from molecule.telemetry import logs, otlp
 from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.vault.kv_secrets import KvSecrets

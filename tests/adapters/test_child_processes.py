@@ -2,7 +2,7 @@
 
 import re
 
-from molecule import child_processes
+from molecule.support import child_processes
 from tests.tidy.source import ROOT
 
 

@@ -15,12 +15,12 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from molecule import tls_client
 from molecule.cli.authoring import description_source
 from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.vault_settings import VaultSettings
 from molecule.node.access.oidc.provider_http import ProviderHttp
 from molecule.node.hybrid.link import dialler
+from molecule.support import tls_client
 from molecule.telemetry import otlp_session
 from molecule.vault.vault_client import VaultClient
 from tests.tidy.source import sources
@@ -134,4 +134,4 @@ def test_trace_export(server):
 
 def test_no_other_module_creates_a_default_context():
     users = [one.path for one in sources("molecule") if "create_default_context" in one.text]
-    assert users == ["molecule/tls_client.py"]
+    assert users == ["molecule/support/tls_client.py"]

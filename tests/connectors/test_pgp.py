@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from molecule import child_processes
 from molecule.connectors.pgp import child, packets, secret_keys
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support import child_processes
 from tests.components.builders import a_client, performed
 
 pytestmark = pytest.mark.server

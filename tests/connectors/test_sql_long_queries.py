@@ -6,7 +6,6 @@ import json
 import pytest
 import pytest_asyncio
 
-from molecule.call_timeouts import RollingTimeouts
 from molecule.cli.client.polling import poll_until
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
@@ -16,6 +15,7 @@ from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.statement import Statement
 from molecule.model.document import Batch, DocumentRef
 from molecule.model.errors import StepError
+from molecule.support.call_timeouts import RollingTimeouts
 from tests.components import postgresql_server
 from tests.connectors import mariadb_server, test_sql_batches, test_sql_values_postgresql
 from tests.connectors.sql_steps import opened, query

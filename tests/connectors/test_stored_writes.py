@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.call_timeouts import RollingTimeouts
 from molecule.component.contract import CallContext, Request
 from molecule.config import Limits
 from molecule.connectors.file.write import temporary_name
@@ -15,6 +14,7 @@ from molecule.definition.process.parser import parse_process
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support.call_timeouts import RollingTimeouts
 from tests.components.builders import REGISTRY
 from tests.connectors import seaweedfs_server
 from tests.connectors.file_servers import SERVERS

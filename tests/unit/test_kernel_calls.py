@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from molecule import kernel_calls
+from molecule.support import kernel_calls
 
 
 @pytest.fixture(params=["as Python has it", "without"])

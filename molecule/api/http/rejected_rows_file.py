@@ -15,7 +15,7 @@ from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.writing import format_csv
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Unavailable
-from molecule.scratch_files import EncryptedFile, FileHandle
+from molecule.support.scratch_files import EncryptedFile, FileHandle
 
 _COLUMNS: Final = ("record_number", "step", "error_code", "reason", "dead_letter")
 _POSITION: Final = re.compile(r"(?:.*\.)?([0-9]{1,18})")

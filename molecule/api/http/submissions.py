@@ -46,7 +46,7 @@ from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import overload_error
 from molecule.model.runtime.execution_states import ACTIVE
-from molecule.shared_cluster_time import CLUSTER_TIME
+from molecule.support.shared_cluster_time import CLUSTER_TIME
 from molecule.wire.v1.door_pb2 import Submission, SubmitRequest, SubmitResult, UnverifiedRequest
 
 _RETRIED_CODES: Final = retried_codes()

@@ -7,10 +7,10 @@ from urllib.parse import unquote, urljoin
 
 import httpx2
 
-from molecule import tls_client
 from molecule.component.imported_api import Description
 from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
+from molecule.support import tls_client
 
 _BYTES_MAX: Final = 64 * 1024 * 1024
 _DOCUMENTS_MAX: Final = 10_000

@@ -15,7 +15,6 @@ from typing import Annotated, Any, Final
 import httpx2
 from cyclopts import App, Parameter
 
-from molecule import tls_client
 from molecule.cli.client import output
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import parse_duration_ms
@@ -26,6 +25,7 @@ from molecule.cli.local import ca_files, serve
 from molecule.client import routes
 from molecule.config import NodeConfig
 from molecule.model import error_text
+from molecule.support import tls_client
 
 app = App(
     name="pod", help="Run setup and shutdown tasks inside Kubernetes pods. Used by the Helm chart."

@@ -14,11 +14,11 @@ from typing import Final, Self
 
 import httpx2
 
-from molecule import tls_client
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import cluster_folder
 from molecule.model import error_text
 from molecule.rpc import certificates
+from molecule.support import tls_client
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _TIMEOUT_S: Final = 10.0

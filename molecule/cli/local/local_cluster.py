@@ -18,7 +18,6 @@ from typing import Final
 
 import httpx2
 
-from molecule import tls_client
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import ca_files, cluster_folder, node_log, node_processes, serve
@@ -29,6 +28,7 @@ from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
 from molecule.supervisor import node_supervisor as supervisor
 from molecule.supervisor import runtime_folder
+from molecule.support import tls_client
 
 READY_WITHIN_S: Final = 120.0
 """How long to wait for a node to become ready. The limit is generous, to suit a busy machine. A

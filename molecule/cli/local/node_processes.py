@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from molecule import kernel_calls
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import fork_server_client
+from molecule.support import kernel_calls
 
 _PROCESSES: Final = Path("/proc")
 _KILLED_WITHIN_S: Final = 60.0

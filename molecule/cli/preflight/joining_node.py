@@ -10,7 +10,6 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule import tls_client
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.client.failures import Failure
 from molecule.cli.install import node_enrollment
@@ -23,6 +22,7 @@ from molecule.client import routes
 from molecule.config import Limits
 from molecule.model import error_text
 from molecule.model.settings.storage_settings import Headroom
+from molecule.support import tls_client
 
 _TIMEOUT_S: Final = 20.0
 """Longer than a node waits for a leader, so that its own explanation arrives."""

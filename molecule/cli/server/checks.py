@@ -11,7 +11,7 @@ from molecule.cli.preflight import configured_node, machine_checks
 from molecule.cli.server import machine, node_files
 from molecule.cli.server.node_files import ServerOptions
 from molecule.config import NodeConfig
-from molecule.shared_config import SharedConfig
+from molecule.support.shared_config import SharedConfig
 
 
 def check_server(node: SharedConfig, server: ServerOptions) -> None:

@@ -12,7 +12,6 @@ from typing import Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule import shared_config
 from molecule.cli.client import options, output
 from molecule.cli.client.failures import Failure
 from molecule.cli.install import join_options, node_enrollment, offline_commands
@@ -22,7 +21,8 @@ from molecule.cli.preflight import joining_node
 from molecule.cli.server import checks, machine, node_files, startup
 from molecule.cli.server.node_files import ServerOptions
 from molecule.config import NodeConfig
-from molecule.shared_config import ADMIN_DIGEST, ADMIN_TOKEN, MASTER_KEY, SharedConfig
+from molecule.support import shared_config
+from molecule.support.shared_config import ADMIN_DIGEST, ADMIN_TOKEN, MASTER_KEY, SharedConfig
 
 _RECORD: Final = "setup.json"
 """The arguments with which this server was set up."""

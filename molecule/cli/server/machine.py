@@ -20,10 +20,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from molecule import shared_config
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.install.new_cluster_files import CONFIG
 from molecule.client import context_file
+from molecule.support import shared_config
 
 NAME: Final = "molecule"
 """The name of the user, the group and the service."""

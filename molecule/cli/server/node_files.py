@@ -9,7 +9,6 @@ from typing import Annotated, Any, Final
 import yaml
 from cyclopts import Parameter
 
-from molecule import shared_config
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.install import new_cluster_files
 from molecule.cli.install.new_cluster_files import CONFIG, HEALTH_PORT
@@ -18,7 +17,15 @@ from molecule.cli.server import machine
 from molecule.config import NodeConfig
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.shared_config import ADMIN_DIGEST, ADMIN_TOKEN, CA, CA_KEY, MASTER_KEY, SharedConfig
+from molecule.support import shared_config
+from molecule.support.shared_config import (
+    ADMIN_DIGEST,
+    ADMIN_TOKEN,
+    CA,
+    CA_KEY,
+    MASTER_KEY,
+    SharedConfig,
+)
 
 _RESERVED: Final = shared_config.GENERATED_SETTINGS | {"cluster", "ca_key", "share_keys"}
 

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule import tls_client
 from molecule.cli.client import output, polling
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
@@ -15,6 +14,7 @@ from molecule.cli.server import machine
 from molecule.client import context_file, routes
 from molecule.config import NodeConfig
 from molecule.model.naming.locations import DEFAULT_LOCATION
+from molecule.support import tls_client
 
 _VOTERS: Final = 3
 _PAUSE_S: Final = 0.3

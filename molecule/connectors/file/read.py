@@ -17,7 +17,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from molecule.call_timeouts import time_limit
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -57,8 +56,9 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import nest, shared_type, unnest
-from molecule.pipelining import packing, pipelined
-from molecule.scratch_files import spooled
+from molecule.support.call_timeouts import time_limit
+from molecule.support.pipelining import packing, pipelined
+from molecule.support.scratch_files import spooled
 
 _CHUNK_BYTES: Final = 256 * 1024
 PART_BYTES: Final = 8 * 1024 * 1024

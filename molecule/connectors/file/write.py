@@ -9,7 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from molecule.call_timeouts import time_limit
 from molecule.component.batches.binary_fields import content_of
 from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
@@ -39,6 +38,7 @@ from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
 from molecule.model.document import Document, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.support.call_timeouts import time_limit
 
 _HASH_LENGTH: Final = 16
 ACROSS_FAILOVER: Final = (

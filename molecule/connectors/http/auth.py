@@ -6,12 +6,12 @@ import ssl
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule import kernel_calls
 from molecule.component.hmac_signatures import METHOD, PATH, Signature
 from molecule.component.listener_protocols import RawRequest
 from molecule.connectors.http.oauth2.settings import GRANTS, is_oauth2
 from molecule.connectors.support import tls
 from molecule.model.errors import InvalidConfig
+from molecule.support import kernel_calls
 
 _FIELDS: Final = {
     "bearer": {"type"},

@@ -16,7 +16,6 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 from urllib.parse import urlsplit
 
-from molecule.call_timeouts import CallTimeout
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ReportSent
 from molecule.component.registry import connector
@@ -49,6 +48,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.failure_causes import FailureCause
 from molecule.model.settings import outbound_list
+from molecule.support.call_timeouts import CallTimeout
 
 if TYPE_CHECKING:
     from aiohttp import ClientResponse, ClientSession

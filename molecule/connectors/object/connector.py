@@ -10,7 +10,6 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -20,6 +19,7 @@ from molecule.connectors.object.bucket import BUCKET_ADDRESSES, BUCKET_FIELDS, B
 from molecule.connectors.object.errors import as_step_error, is_unsupported_request
 from molecule.connectors.support.target_errors import missing_library, no_answer, not_open
 from molecule.model.naming.ids import EffectKey
+from molecule.support.call_timeouts import time_limit
 
 if TYPE_CHECKING:
     from obstore import ObjectMeta

@@ -10,7 +10,6 @@ import subprocess
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from molecule import child_processes
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
@@ -18,6 +17,7 @@ from molecule.connectors.pgp import child
 from molecule.connectors.support.target_errors import missing_library
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.support import child_processes
 
 _CHILDREN_MAX: Final = 2
 _FIELDS: Final = {

@@ -16,7 +16,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from urllib.parse import urlsplit
 
-from molecule import tls_client
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -34,6 +33,7 @@ from molecule.connectors.support.target_errors import (
 )
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
+from molecule.support import tls_client
 
 if TYPE_CHECKING:
     from redis.asyncio import BlockingConnectionPool, Connection

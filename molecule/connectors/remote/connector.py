@@ -13,7 +13,6 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -31,6 +30,7 @@ from molecule.connectors.support.unreachable import unreachable
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support.call_timeouts import time_limit
 
 _LOGINS_MAX: Final = 50
 _COPY_BYTES_MAX: Final = 1024**4

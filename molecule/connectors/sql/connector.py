@@ -15,7 +15,6 @@ from urllib.parse import urlsplit
 
 import structlog
 
-from molecule.call_timeouts import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -47,6 +46,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.settings.optional_extras import install_hint
+from molecule.support.call_timeouts import time_limit
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import ExceptionContext

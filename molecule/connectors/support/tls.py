@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from molecule import tls_client
 from molecule.component.spec import Field
 from molecule.connectors.support.node_files import NODE
 from molecule.model.errors import InvalidConfig
+from molecule.support import tls_client
 
 FIELDS: Final = {
     "tls": Field.choice(

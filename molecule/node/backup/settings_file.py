@@ -11,11 +11,11 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import IO, Any, Final
 
-from molecule import shared_config
 from molecule.config import NodeConfig
 from molecule.node.backup import file_format
 from molecule.node.backup.ledger import Origin
 from molecule.rpc import certificate_signing
+from molecule.support import shared_config
 from molecule.vault import backup_encryption
 from molecule.vault.master_keys import MasterKey
 

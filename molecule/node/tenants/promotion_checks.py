@@ -11,9 +11,9 @@ from typing import Final
 
 import orjson
 
-from molecule import child_processes
 from molecule.config import Limits
 from molecule.model.errors import ChecksFailed, TestsRequired
+from molecule.support import child_processes
 
 _MODULE: Final = "molecule.rehearsal.promotion_check"
 _LISTED_MAX: Final = 20

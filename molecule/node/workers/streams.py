@@ -12,9 +12,9 @@ import structlog
 
 from molecule.config import Limits
 from molecule.model.errors import BrokenInvariant, MoleculeError, Unavailable
-from molecule.pending_calls import PendingCalls
 from molecule.rpc import interceptor
 from molecule.rpc.message_queue import MessageQueue
+from molecule.support.pending_calls import PendingCalls
 from molecule.wire.v1 import worker_pb2 as w
 
 _log = structlog.get_logger()

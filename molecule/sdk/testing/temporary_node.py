@@ -13,10 +13,10 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule import tls_client
 from molecule.model.encoding import lossless_json
 from molecule.model.naming import credential_references
 from molecule.sdk.testing.assertions import require
+from molecule.support import tls_client
 
 ENVIRONMENT: Final = "dev"
 _RESPONSE_WITHIN_S: Final = 120

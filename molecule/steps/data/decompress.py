@@ -29,10 +29,10 @@ from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.scratch_files import spooled
 from molecule.steps.data.compress import COMPRESSIONS
 from molecule.steps.data.content import FROM, emit_result
 from molecule.steps.data.stored_content import chunks_of, input_content, size_of, stored_if_large
+from molecule.support.scratch_files import spooled
 
 _BYTES_DEFAULT: Final = 16 * 1024 * 1024
 _IN_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024

@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Final, cast
 
-from molecule import child_processes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support import child_processes
 
 _SLOTS: Final = threading.BoundedSemaphore(4)
 _IDLE: Final[list[child_processes.Child]] = []

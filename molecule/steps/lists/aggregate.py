@@ -19,7 +19,6 @@ from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import Family, list_type, parse, unnest, widest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
 from molecule.model.type_inheritance import inherited_types
-from molecule.pipelining import packing, pipelined
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 from molecule.steps.lists.aggregate_inputs import (
     WHOLE_VALUE,
@@ -29,6 +28,7 @@ from molecule.steps.lists.aggregate_inputs import (
     operand_column,
 )
 from molecule.steps.lists.long_list_grouping import Groups, group_types, with_media_type
+from molecule.support.pipelining import packing, pipelined
 
 
 @step(

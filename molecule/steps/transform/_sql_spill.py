@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from fsspec import AbstractFileSystem
 
-from molecule.scratch_files import EncryptedFile, FileHandle
+from molecule.support.scratch_files import EncryptedFile, FileHandle
 
 FOLDER: Final = "spill://temporary"
 

@@ -18,12 +18,12 @@ from importlib.util import find_spec
 from queue import SimpleQueue
 from typing import Final
 
-from molecule import child_processes
 from molecule.config import Limits
 from molecule.expression.script_function import SandboxLost, ScriptError
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
 from molecule.steps.transform.script_sandbox import check_length, is_on_loop
+from molecule.support import child_processes
 
 _HOST: Final = "molecule.steps.transform._javascript_host"
 _ATTEMPTS: Final = 2

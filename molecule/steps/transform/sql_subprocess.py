@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import IO, Any, Final, cast
 
-from molecule import child_processes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 from molecule.steps.transform.sql_database import read_frames, write_frame
+from molecule.support import child_processes
 
 _MODULE: Final = "molecule.steps.transform.sql_database"
 _STDERR_LENGTH_MAX: Final = 300

@@ -48,7 +48,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.scratch_files import spooled
+from molecule.support.scratch_files import spooled
 from molecule.triggers.messages import (
     PERMANENT_REJECTIONS,
     TimeSlicer,

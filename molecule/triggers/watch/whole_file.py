@@ -28,7 +28,7 @@ from molecule.model.encoding import payload, row_batches
 from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.settings.batch_size import BatchSize
-from molecule.scratch_files import EncryptedFile
+from molecule.support.scratch_files import EncryptedFile
 from molecule.triggers.watch.file_records import FileProgress
 
 _BAD_RECORDS_PER_COMMAND: Final = 200

@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final, Protocol
 
-from molecule.call_timeouts import RollingTimeouts
 from molecule.component.contract import CallContext, Reply, RowKeys
 from molecule.definition.process.model import OnError
 from molecule.engine.operations import restored_writes, retries
@@ -35,6 +34,7 @@ from molecule.model.errors import CredentialUnavailable, MoleculeError, StepErro
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
+from molecule.support.call_timeouts import RollingTimeouts
 from molecule.worker.attempts.call_meter import CallMeter
 from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
 from molecule.worker.attempts.connection_gates import (

@@ -12,9 +12,9 @@ import time
 import weakref
 from typing import Final
 
-from molecule import kernel_calls
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support import kernel_calls
 
 _MEMORY_BYTES_MAX: Final = 48 * 1024 * 1024
 _FILE_BYTES_MAX: Final = 64 * 1024 * 1024

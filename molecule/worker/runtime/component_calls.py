@@ -16,7 +16,6 @@ from typing import Any, Final
 
 import structlog
 
-from molecule.call_timeouts import time_limit
 from molecule.component.contract import (
     CallContext,
     Emit,
@@ -38,6 +37,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
+from molecule.support.call_timeouts import time_limit
 
 _log = structlog.get_logger()
 _logged: set[tuple[str, type]] = set()

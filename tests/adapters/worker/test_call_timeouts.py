@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from molecule.call_timeouts import CallTimeout
+from molecule.support.call_timeouts import CallTimeout
 
 LONG_S = 3_600
 

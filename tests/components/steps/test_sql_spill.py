@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from molecule.scratch_files import EncryptedFile
 from molecule.steps.transform import sql_database
+from molecule.support.scratch_files import EncryptedFile
 
 
 def test_a_file_reads_back_what_was_written_at_any_offset(tmp_path):

@@ -20,7 +20,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.idempotency_keys import created_at_ms
 from molecule.node.clocks.cluster_clock import boottime_us
-from molecule.shared_cluster_time import SharedClusterTime
+from molecule.support.shared_cluster_time import SharedClusterTime
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.fakes.virtual_time import VirtualTime
 

@@ -12,7 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from molecule import kernel_calls
 from molecule.chaos import kill_and_freeze_faults
 from molecule.chaos.faults import NotConfirmed, NotHealed
 from molecule.chaos.kill_and_freeze_faults import Freeze, Kill, KillWorker
@@ -21,6 +20,7 @@ from molecule.cli.local import cluster_folder, node_processes
 from molecule.cli.local.cluster_folder import Layout, LocalNode
 from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError, write_pid_file
 from molecule.cli.local.node_processes import ProcessIdentity, SessionMember
+from molecule.support import kernel_calls
 
 
 @pytest.fixture

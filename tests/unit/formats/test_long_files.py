@@ -7,7 +7,6 @@ from dataclasses import replace
 import duckdb
 import pytest
 
-from molecule import scratch_files
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
@@ -15,6 +14,7 @@ from molecule.formats.streaming.long_files import read_long
 from molecule.formats.xml import reading as xml_reading
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
+from molecule.support import scratch_files
 
 
 def outcome(reader, content, format_, layout=None, size=4_096, *, bytes_max=2_000):

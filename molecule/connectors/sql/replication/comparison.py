@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Final
 
-from molecule.call_timeouts import RollingTimeouts
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches.reading import read_all
@@ -25,6 +24,7 @@ from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import EffectKey
 from molecule.model.responses.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import TableState
+from molecule.support.call_timeouts import RollingTimeouts
 
 OpenTarget = Callable[[CallContext], AbstractAsyncContextManager[TableTarget]]
 

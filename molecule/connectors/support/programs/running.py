@@ -12,10 +12,10 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from molecule import child_processes, kernel_calls
 from molecule.config import Limits
 from molecule.connectors.support.programs.installed import Program
 from molecule.model.encoding.secret_matcher import SecretMatcher
+from molecule.support import child_processes, kernel_calls
 
 _GUARD: Final = ("-I", "-S", str(Path(__file__).with_name("_guard.py")))
 _INHERITED: Final = frozenset(

@@ -14,9 +14,9 @@ from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 from google.protobuf.descriptor_pool import DescriptorPool
 
-from molecule import protoc
 from molecule.formats.codecs.errors import missing_extra
 from molecule.model.errors import InvalidConfig
+from molecule.support import protoc
 
 Source = str | bytes
 """The text of a `.proto` file, or its serialized `FileDescriptorProto`."""

@@ -14,8 +14,8 @@ from urllib.parse import urlsplit
 import sansldap
 from sansldap import LDAPResultCode
 
-from molecule import tls_client
 from molecule.model.settings.ldap_settings import LdapSettings
+from molecule.support import tls_client
 
 _START_TLS: Final = "1.3.6.1.4.1.1466.20037"
 _RECEIVED_BYTES_MAX: Final = 4 << 20

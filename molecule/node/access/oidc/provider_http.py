@@ -18,10 +18,10 @@ from urllib.parse import quote_plus
 import httpx2
 import orjson
 
-from molecule import tls_client
 from molecule.model import error_text
 from molecule.model.errors import IdentityProviderUnavailable, Overloaded
 from molecule.model.settings.oidc_settings import OidcSettings
+from molecule.support import tls_client
 
 Json = Mapping[str, Any]
 

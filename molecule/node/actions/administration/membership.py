@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
-from molecule import shared_config
 from molecule.access.policy import Actor
 from molecule.cluster.node_handlers import membership_commands
 from molecule.cluster.state.cluster_state import ClusterState
@@ -54,6 +53,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.rpc import certificate_authorities, certificate_signing, identity, tls
 from molecule.scheduler import succession
+from molecule.support import shared_config
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 

@@ -11,7 +11,6 @@ from http import HTTPStatus
 from typing import Final
 from urllib.parse import urlsplit
 
-from molecule import tls_client
 from molecule.connectors.support.proxies import DIRECT, Proxies, Proxy
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.errors import (
@@ -29,6 +28,7 @@ from molecule.model.settings.hub_address import host_and_port
 from molecule.node.hybrid.link import connections, site_encryption, tls
 from molecule.rpc.link_connection import LinkConnection
 from molecule.rpc.link_methods import MethodTable
+from molecule.support import tls_client
 
 _DIAL_S: Final = 6.0
 _NEXT_ADDRESS_S: Final = 1.5

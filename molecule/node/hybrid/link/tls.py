@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
-from molecule import kernel_calls
 from molecule.model.errors import InvalidInput
 from molecule.rpc import certificates, identity
 from molecule.rpc.certificates import KeyPair
+from molecule.support import kernel_calls
 
 HUB_HOST: Final = identity.Identity("link", identity.GATEWAY, "hub").host
 """The name in the hub's certificate, at whatever address the hub is reached."""

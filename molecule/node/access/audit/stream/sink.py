@@ -6,8 +6,8 @@ import ssl
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
-from molecule import tls_client
 from molecule.model.settings.audit_settings import AuditStreamSettings
+from molecule.support import tls_client
 
 Record = Mapping[str, Any]
 
