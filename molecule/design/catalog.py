@@ -25,6 +25,16 @@ _OPTIONS_WITH_DEFAULTS: Final = (
     "on_dead_letter",
     "durability",
 )
+_TRIGGER_CATEGORIES: Final = {
+    **dict.fromkeys(("amqp", "kafka", "mail", "mqtt", "nats", "redis"), "brokers"),
+    **dict.fromkeys(("file.watch", "ftp.watch", "sftp.watch", "object.watch"), "watch"),
+    **dict.fromkeys(("odata.watch", "salesforce.watch", "sql.watch"), "watch"),
+    "http.listen": "http",
+    "mllp.listen": "mllp",
+    "sql.cdc": "cdc",
+    "sql.replicate": "replication",
+}
+"""The triggers of connected systems whose category in the API is not `connector`."""
 
 
 def list_components(task: TaskInput) -> dict[str, Any]:
@@ -82,10 +92,10 @@ def _category(component: Component) -> str:
     """Return the sub-package of a step or trigger, or `connector` for a part of a connector."""
     if component.imported_for:
         return "imported"
-    _, package, topic, *inner = component.build.__module__.split(".")
-    if package in ("connectors", "extensions"):
-        return "connector"
-    return topic if inner else "brokers"  # The only trigger outside a sub-package reads Redis.
+    if component.kind == "trigger" and component.type in _TRIGGER_CATEGORIES:
+        return _TRIGGER_CATEGORIES[component.type]
+    _, package, topic, *_ = component.build.__module__.split(".")
+    return "connector" if package in ("connectors", "extensions") else topic
 
 
 def _presentation(component: Component, registry: Registry, category: str) -> dict[str, Any]:

@@ -6,10 +6,10 @@ operation and of `RemoteWatch`, with the matching spec. The `smb` connector is b
 
 from typing import Final
 
-from molecule.connectors.file.connector import FileInfo
+from molecule.connectors.file.connector import FileInfo, FileLocked
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
-from molecule.connectors.remote.connector import FIELDS, FileLocked, RemoteFiles, Session
+from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
 from molecule.connectors.remote.delete import RemoteDelete, delete_spec
 from molecule.connectors.remote.list import RemoteList, list_spec
 from molecule.connectors.remote.move import RemoteMove, move_spec

@@ -47,6 +47,10 @@ SIZE_LIMIT_FIELDS: Final[Mapping[str, Field]] = {
 """The size limit fields that all file connections share."""
 
 
+class FileLocked(OSError):
+    """Another program is using the file. The request had no effect, and the session is intact."""
+
+
 class SizeLimits(Protocol):
     """The file and record size limits of a connection."""
 

@@ -19,6 +19,7 @@ from molecule.component.spec import Field
 from molecule.connectors.file.connector import (
     SIZE_LIMIT_FIELDS,
     FileInfo,
+    FileLocked,
     as_step_error,
     check_name,
     not_a_file_error,
@@ -57,10 +58,6 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Maximum concurrent logins per worker.", default=4, minimum=1, maximum=_LOGINS_MAX
     ),
 }
-
-
-class FileLocked(OSError):
-    """Another program is using the file. The request had no effect, and the session is intact."""
 
 
 class Session(Protocol):

@@ -33,9 +33,8 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.connectors.file.connector import SizeLimits
+from molecule.connectors.file.connector import FileLocked, SizeLimits
 from molecule.connectors.file.path_style import PathStyle
-from molecule.connectors.remote.connector import FileLocked
 from molecule.formats import records
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read, read_all
