@@ -14,9 +14,9 @@ from molecule.connectors.remote.delete import RemoteDelete, delete_spec
 from molecule.connectors.remote.list import RemoteList, list_spec
 from molecule.connectors.remote.move import RemoteMove, move_spec
 from molecule.connectors.remote.read import RemoteRead, read_spec
+from molecule.connectors.remote.watch import RemoteWatch, watch_spec
 from molecule.connectors.remote.write import RemoteWrite, write_spec
 from molecule.model.naming.unc_paths import UncPath, parse_unc_path
-from molecule.triggers.watch.remote_watch import RemoteWatch, watch_spec
 
 REMOTE_FIELDS: Final = FIELDS
 """The connection fields that `RemoteFiles` reads, apart from `host`, `port` and `user`."""

@@ -2,6 +2,6 @@
 
 from molecule.connectors.support.broker_failover import FAILOVER_SERVERS, BrokerAddresses
 from molecule.connectors.support.forwarded_values import ForwardedValues
-from molecule.triggers.brokers.shutdown import finish_on_shutdown
+from molecule.triggers.shutdown import finish_on_shutdown
 
 __all__ = ["FAILOVER_SERVERS", "BrokerAddresses", "ForwardedValues", "finish_on_shutdown"]

@@ -9,8 +9,8 @@ from molecule.model.encoding.lossless_json import dumps, loads
 from molecule.model.field_types import Family, FieldTypes, have_form, unnest
 from molecule.model.field_types import parse as parse_type
 from molecule.triggers.messages import record_to_dead_letters
+from molecule.triggers.polled_records import submit_records
 from molecule.triggers.progress_store import ProgressStore
-from molecule.triggers.watch.polled_records import submit_records
 
 __all__ = [
     "ExactNumber",

@@ -1,6 +1,5 @@
-"""Built-in triggers, which start executions.
+"""The triggers whose source is the cluster itself, and the code that all triggers share.
 
-The registry discovers every trigger in this package and its sub-packages. This is layer 3: it
-imports `component`, `expression`, `model` and the connector for the same system. Start with
-`watch/file_watch.py`.
+The triggers of a connected system are in its folder in `molecule.connectors`. Layer 3: imports
+`component`, `formats`, `expression` and `model`. Start with `messages.py`.
 """

@@ -7,8 +7,8 @@ import pytest
 
 from molecule.component.hmac_signatures import Signature
 from molecule.component.listener_protocols import RawRequest
+from molecule.connectors.http.listener.caller_auth import PRESETS
 from molecule.model.errors import InvalidConfig, Unauthenticated
-from molecule.triggers.http.caller_auth import PRESETS
 
 KEY, NOW_S, BODY = b"whsec_key", 1_767_225_600, b'{\n  "id": "evt_1"\n}'
 

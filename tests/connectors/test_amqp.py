@@ -314,7 +314,7 @@ async def test_a_message_accepted_during_shutdown_is_not_redelivered(
 async def test_messages_requeued_by_a_predecessor_keep_their_order(
     client: Amqp, server: Server, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    monkeypatch.setattr("molecule.triggers.brokers.amqp._PREDECESSOR_S", 60.0)
+    monkeypatch.setattr("molecule.connectors.amqp.trigger._PREDECESSOR_S", 60.0)
     queue = await a_queue(server, f"handed-{kind}", x_queue_type=kind)
     await sent(server, queue, b"1", b"2", b"3", b"4")
     cluster, arrived = Cluster(), asyncio.Event()

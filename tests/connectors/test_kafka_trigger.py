@@ -7,10 +7,10 @@ import pytest
 import pytest_asyncio
 
 from molecule.cli.client.polling import poll_until
+from molecule.connectors.kafka import trigger as kafka
 from molecule.connectors.kafka.connector import Kafka
 from molecule.model.errors import StepError
 from molecule.sdk import testing as kit
-from molecule.triggers.brokers import kafka
 from tests.components.builders import performed
 from tests.components.trigger_fakes import Cluster as Accepted
 from tests.connectors import kafka_auth_server, kafka_cluster

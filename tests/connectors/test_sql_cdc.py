@@ -13,6 +13,8 @@ import uvloop
 
 from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import SubmissionRefused
+from molecule.connectors.sql.cdc import polling
+from molecule.connectors.sql.cdc.position import parse_lsn
 from molecule.model.errors import StepError
 from molecule.model.field_types import unnest
 from molecule.model.runtime import trigger_offsets
@@ -24,8 +26,6 @@ from molecule.sdk.testing.triggers import (
     TriggerCrashed,
     TriggerIdle,
 )
-from molecule.triggers.cdc import polling
-from molecule.triggers.cdc.position import parse_lsn
 from tests.components import postgresql_server
 from tests.components.builders import a_client, performed
 from tests.connectors import certificates

@@ -12,6 +12,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.cli.client.polling import poll_until
+from molecule.connectors.sql.cdc.position import parse_lsn
 from molecule.model.errors import StepError
 from molecule.model.field_types import unnest
 from molecule.model.runtime import trigger_offsets
@@ -22,7 +23,6 @@ from molecule.sdk.testing.triggers import (
     TriggerCrashed,
     TriggerIdle,
 )
-from molecule.triggers.cdc.position import parse_lsn
 from tests.components.builders import performed
 from tests.connectors import mariadb_server
 from tests.connectors.consuming import a_trigger

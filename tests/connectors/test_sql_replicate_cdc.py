@@ -8,12 +8,12 @@ import pyarrow as pa
 import pytest
 import pytest_asyncio
 
+from molecule.connectors.sql.replication.trigger import change_log, replicator
 from molecule.connectors.support.warehouses._to_arrow import to_array
 from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.model.errors import StepError
 from molecule.sdk import testing as kit
 from molecule.sdk.testing.triggers import TriggerCrashed
-from molecule.triggers.replication import change_log, replicator
 from tests.components import postgresql_server
 from tests.components.builders import a_client
 from tests.connectors import mariadb_server

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
+from molecule.connectors.sql import watched_rows as row_sources
 from molecule.connectors.sql.connector import Sql
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
-from molecule.triggers.watch import row_sources
 from tests.components import postgresql_server
 from tests.components.builders import a_client, performed
 from tests.components.postgresql_server import Server

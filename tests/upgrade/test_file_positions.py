@@ -10,6 +10,7 @@ from pathlib import Path
 import openpyxl
 import pytest
 
+from molecule.connectors.file.watch import file_records
 from molecule.engine.checkpoints.stream_codec import records_to_reread
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
@@ -18,7 +19,6 @@ from molecule.formats.resumable_reading import Mark
 from molecule.formats.streaming_split import Cursor, PartReader
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.watch import file_records
 from tests.components.trigger_fakes import Cluster
 from tests.components.triggers.test_file_watch import live
 

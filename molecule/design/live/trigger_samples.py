@@ -12,7 +12,7 @@ from molecule.design.live.recording import BYTES_MAX
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import InvalidInput
 from molecule.rehearsal.mock_targets import readable
-from molecule.triggers.watch.sampling import SampledTrigger
+from molecule.triggers.sampling import SampledTrigger
 
 _DOCUMENTS_MAX: Final = 20
 

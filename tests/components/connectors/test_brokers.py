@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import CallContext
+from molecule.connectors.amqp.trigger import to_message
 from molecule.connectors.mqtt.connector import OutgoingMessage
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.triggers.brokers.amqp import to_message
 from tests.components.builders import a_client, a_context, a_document, a_step, performed
 
 

@@ -10,10 +10,10 @@ from typing import Any
 import openpyxl
 import pytest
 
+from molecule.connectors.file.watch import file_trigger
 from molecule.formats.reading import read
 from molecule.formats.records import ReadResult
 from molecule.model.errors import StepError
-from molecule.triggers.watch import file_trigger
 from tests.components.builders import a_call, a_client, a_context, a_document, a_step
 from tests.components.faults import faults_of
 from tests.components.trigger_fakes import Cluster, Context, Idle

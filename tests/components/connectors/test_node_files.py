@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from molecule.config import NodeConfig, Peer, TlsFiles
+from molecule.connectors.file.watch.folder_scanner import FileVersion
+from molecule.connectors.file.watch.local_folder import LocalFolder
 from molecule.connectors.support import node_files
 from molecule.connectors.support.node_files import NODE, REFUSED
 from molecule.model.effect import ErrorClass
@@ -19,8 +21,6 @@ from molecule.model.naming.members_file import FILE as MEMBERS
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.raft.runtime.data_directory import CURRENT, LOCK
 from molecule.raft.runtime.identity_file import FILE as IDENTITY
-from molecule.triggers.watch.folder_scanner import FileVersion
-from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.builders import a_call, a_client, a_context, a_document, a_step
 
 KEYS = ("ca.key", "master.key", "admin-token", "admin-token.sha256", "backup.key", "bucket")

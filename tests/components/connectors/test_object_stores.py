@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from molecule.connectors.object.errors import as_step_error
 from molecule.connectors.object.providers import Address
+from molecule.connectors.object.watched_folder import ObjectFolder
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.triggers.watch.object_folder import ObjectFolder
 from tests.components.builders import a_client, performed
 from tests.components.fake_server import Handler, serving
 from tests.connectors import certificates

@@ -7,10 +7,10 @@ import pytest
 
 from molecule.config import Limits
 from molecule.connectors.file.read import BaseRead
+from molecule.connectors.file.watch.file_trigger import FileTrigger
 from molecule.connectors.file.write import BaseWrite
 from molecule.formats.reading import read
 from molecule.model.errors import StepError
-from molecule.triggers.watch.file_trigger import FileTrigger
 from tests.components.builders import REGISTRY, a_call, a_context, a_document
 from tests.fakes.loads import Load, same_with_and_without_batches
 from tests.fakes.schema_files import (

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.triggers.cdc._binlog.statements import effects
+from molecule.connectors.sql.cdc._binlog.statements import effects
 
 
 @pytest.mark.parametrize(

@@ -5,10 +5,10 @@ import json
 import pytest
 
 from molecule.config import Limits
+from molecule.connectors.file.watch import whole_file
 from molecule.model.document import is_batch
 from molecule.model.encoding import payload, row_batches
 from molecule.model.runtime import document_samples
-from molecule.triggers.watch import whole_file
 from tests.components.trigger_fakes import Cluster
 from tests.components.triggers.test_file_watch import a_trigger, live
 from tests.fakes.loads import Load

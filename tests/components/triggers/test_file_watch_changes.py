@@ -5,10 +5,10 @@ import os
 
 import pytest
 
+from molecule.connectors.file.watch import file_trigger, local_folder
+from molecule.connectors.file.watch.folder_scanner import FileVersion
+from molecule.connectors.file.watch.local_folder import LocalFolder
 from molecule.formats import reading
-from molecule.triggers.watch import file_trigger, local_folder
-from molecule.triggers.watch.folder_scanner import FileVersion
-from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.builders import a_client
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.components.triggers.test_file_watch import a_trigger, live, names, notes

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from molecule.component.triggering import GroupRecord, SubmissionRefused, TriggerSubmission
-from molecule.triggers.watch import file_trigger
-from molecule.triggers.watch.folder_scanner import FileVersion, StableFile
-from molecule.triggers.watch.local_folder import LocalFolder
+from molecule.connectors.file.watch import file_trigger
+from molecule.connectors.file.watch.folder_scanner import FileVersion, StableFile
+from molecule.connectors.file.watch.local_folder import LocalFolder
 from tests.components.trigger_fakes import Cluster
 from tests.components.triggers.test_file_watch import a_trigger, live, names
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from molecule.component.triggering import GroupRecord
+from molecule.connectors.file.watch.local_folder import LocalFolder
 from molecule.formats import reading
-from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.trigger_fakes import Cluster
 from tests.components.triggers.test_file_watch import CSV, a_trigger, live, names, notes
 

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from molecule.connectors.file.watch import file_trigger
+from molecule.connectors.file.watch.folder_scanner import FileVersion
 from molecule.formats import reading
-from molecule.triggers.watch import file_trigger
-from molecule.triggers.watch.folder_scanner import FileVersion
 from tests.components.trigger_fakes import Cluster, Context, Idle
 from tests.components.triggers.test_file_watch import a_trigger, live, names
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.triggers.brokers.mqtt_message_ids import EraTracker
+from molecule.connectors.mqtt.message_ids import EraTracker
 
 
 @dataclass

@@ -6,13 +6,13 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
-from molecule.model.errors import StorageFull
-from molecule.triggers.watch.folder_scanner import (
+from molecule.connectors.file.watch.folder_scanner import (
     FileVersion,
     OpenFile,
     StableFile,
     copy_to_temp_file,
 )
+from molecule.model.errors import StorageFull
 
 
 async def chunks(*given: bytes) -> AsyncIterator[bytes]:

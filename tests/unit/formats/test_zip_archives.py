@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from molecule.connectors.file.watch.file_records import flatten_arrays
 from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions, Record, UnreadableInput
-from molecule.triggers.watch.file_records import flatten_arrays
 
 
 def archive(files: dict[str, str]) -> bytes:

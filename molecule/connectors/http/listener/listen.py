@@ -1,0 +1,210 @@
+"""The `http.listen` trigger: start an execution for each HTTPS request, on any node."""
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.config import Config
+from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.config import Limits
+from molecule.connectors.http.listener import caller_auth, rate_limit
+from molecule.connectors.http.listener.refusals import refusal
+from molecule.expression.names import Names
+from molecule.formats.schemas.json_schema import Schema
+from molecule.model.document import Document
+from molecule.model.errors import InvalidConfig
+from molecule.model.naming import http_path
+from molecule.model.shapes import Shape
+
+if TYPE_CHECKING:
+    from molecule.connectors.http.listener._declared_api import DeclaredApi
+
+METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
+_AUTH: Final = ("token", "none", "hmac", "basic", "oidc", "mtls")
+_DECLARATIONS: Final = ("parameters", "result", "responses")
+_DEFAULT_LIMITS: Final = Limits()
+
+
+@trigger(
+    "http.listen",
+    Spec(
+        title="Webhook",
+        category="http",
+        icon="webhook",
+        search_terms=("endpoint", "api", "listener", "rest", "lookup", "openapi"),
+        summary="Start an execution for each HTTP request to a path under `/in/ENVIRONMENT`.",
+        fields={
+            "method": Field.choice("HTTP method to accept.", METHODS, default="POST"),
+            "path": Field.text("Request path, which may have parameters: `/orders/{order}`."),
+            "parameters": Field.any(
+                "Types of the path and query parameters by name, such as `{id: integer, limit: "
+                "{type: integer, default: 20}}`. A request that does not fit gets a 400."
+            ),
+            "result": Field.choice(
+                "With `reply: result`: `one` responds with the process's only document, or with "
+                "404 if it has none. `list` always responds with a list.",
+                ("one", "list"),
+                required=False,
+            ),
+            "reply": Field.choice(
+                "When to respond: `result` waits for the execution's result, and "
+                "`accepted` returns the execution's id immediately.",
+                ("result", "accepted"),
+                default="result",
+            ),
+            "auth": Field.choice(
+                "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
+                "the key of `connection`), `basic` (`user` and password), `oidc` (bearer token "
+                "of the identity provider) or `mtls` (client certificate).",
+                _AUTH,
+                default="token",
+            ),
+            **caller_auth.FIELDS,
+            "body": Field.choice(
+                "`parsed` parses the body by its content type. `raw` makes the unchanged bytes "
+                "the document. `both` parses the body and keeps the bytes in `$trigger.body`.",
+                ("parsed", "raw", "both"),
+                default="parsed",
+            ),
+            "dedup": Field.expression(
+                "Expression for the idempotency key of a request. Default: the "
+                "`Idempotency-Key` header.",
+                required=False,
+            ),
+            "schema": Field.schema(
+                "Schema that the request body must match. With a named schema, the body may also "
+                "be XML, and its values get their types."
+            ),
+            "responses": Field.schema_map(
+                "With `reply: result`: the schema of the response's body by status, such as "
+                "`{200: customer}`."
+            ),
+            "response_format": Field.choice(
+                "With `reply: result`: the format of the bodies that `responses` declares.",
+                ("json", "xml"),
+                default="json",
+            ),
+            "max_body": Field.integer(
+                "Maximum size of the request body in bytes.",
+                default=1024 * 1024,
+                minimum=1,
+                maximum=1024**3,
+            ),
+            "timeout": Field.duration(
+                "With `reply: result`: how long the caller waits for the execution's "
+                "result before receiving a 504.",
+                default="30s",
+            ),
+            "rate": rate_limit.FIELD,
+            "via_hub": Field.boolean(
+                "On a site: also accept requests at the hub's `/sites/SITE/in/ENVIRONMENT`. The "
+                "site's setting `site.listeners` must allow the process too."
+            ),
+        },
+        may_name="data",
+        example=Example(config="{type: http.listen, path: '/orders/{order}', reply: accepted}"),
+        across_failover=(
+            "Every node listens, so the trigger does not move; waiting callers still get "
+            "their response."
+        ),
+    ),
+)
+class HttpListen:
+    """Describes the requests that the gateway of every node accepts for this process."""
+
+    def __init__(self, config: Config) -> None:
+        """Validate the configuration. Raises `InvalidConfig` for unsupported settings."""
+        path, auth = config.text("path"), config.text("auth")
+        path_error = http_path.validation_error(path)
+        if path_error:
+            raise InvalidConfig(f"path: {path_error}")
+        rate = rate_limit.parse_rate(config.anything("rate") if config.has("rate") else None)
+        timeout_ms, body_bytes_max = config.duration_ms("timeout"), config.integer("max_body")
+        _check_range("timeout", timeout_ms, "ms", "wait_ms_max", config.limits)
+        _check_range(
+            "max_body", body_bytes_max, " bytes", "submission_body_bytes_max", config.limits
+        )
+        self._authenticator = caller_auth.build_authenticator(config)
+        self._dedup = config.optional_expression("dedup")
+        self._schema: Schema | None = config.anything("schema")
+        body = config.text("body")
+        if body == "raw" and self._schema is not None:
+            raise InvalidConfig("schema: cannot check a raw body; use `body: both`")
+        self._config = config
+        self.api: DeclaredApi | None = None
+        is_named = self._schema is not None and bool(self._schema.name)
+        if (
+            is_named
+            or any(map(config.has, _DECLARATIONS))
+            or config.text("response_format") == "xml"
+        ):
+            self.api = _declared_api(config)
+        self.listening = ListenerSettings(
+            method=config.text("method"),
+            path=path,
+            reply=config.text("reply"),
+            auth=auth,
+            timeout_ms=timeout_ms,
+            body_bytes_max=body_bytes_max,
+            checked=any(map(config.has, ("dedup", "schema", "parameters"))),
+            rate_per_ms=rate.per_ms,
+            rate_limit=rate.limit,
+            rate_each=rate.each,
+            body="" if body == "parsed" else body,
+            via_hub=config.boolean("via_hub"),
+        )
+
+    @property
+    def trigger_shape(self) -> Shape:
+        """The shape of `$trigger`."""
+        return (self.api or _declared_api(self._config)).trigger_shape
+
+    @property
+    def response_shapes(self) -> Mapping[int, Shape]:
+        """The shape of each declared response's body, by status."""
+        if self.api is None:
+            return {}
+        return {status: self.api.responses.shape(status) for status in self.api.responses.schemas}
+
+    def openapi(self, process: str, summary: str, bodies: ProcessBodies) -> dict[str, Any]:
+        """Describe the listener as an OpenAPI operation."""
+        from molecule.connectors.http.listener import _openapi
+
+        return _openapi.describe(
+            self._config, process, summary, bodies, converts=self.api is not None
+        )
+
+    def check_caller(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
+        """Raise `Unauthenticated` unless the caller has the key that `auth` requires."""
+        if self._authenticator is not None:
+            self._authenticator.check(request, keys, now_ms=now_ms)
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Validate the body and return the idempotency key from `dedup`, or "" if it is not set.
+
+        Raises `StepError` (class `data`) if the request is rejected.
+        """
+        schema = self._schema if self.api is None else None  # Otherwise `api` has read the body.
+        if schema is not None and (first := schema.first_error(document.value)):
+            faults = "; ".join(schema.validation_errors(document.value))
+            raise refusal("body", *first, message=f"the body does not match the schema: {faults}")
+        return self._dedup.text(document, names) if self._dedup is not None else ""
+
+    async def run(self, context: TriggerContext) -> None:
+        """Do nothing, because the gateways do the listening."""
+
+
+def _declared_api(config: Config) -> "DeclaredApi":
+    from molecule.connectors.http.listener._declared_api import DeclaredApi
+
+    return DeclaredApi(config)
+
+
+def _check_range(field: str, value: int, unit: str, limit: str, limits: Limits) -> None:
+    # Gateways apply a lowered limit to each request. Applying it here too would stop the processes
+    # that are already deployed.
+    allowed = max(getattr(limits, limit), getattr(_DEFAULT_LIMITS, limit))
+    if not 0 < value <= allowed:
+        raise InvalidConfig(f"{field}: must be from 1 to {allowed}{unit} (the limit {limit})")

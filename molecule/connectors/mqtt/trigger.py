@@ -1,0 +1,176 @@
+"""The `mqtt` trigger: start an execution for each message on a set of topics.
+
+The trigger uses a persistent session with a fixed client id, so the broker stores messages while no
+node is connected. A message is acknowledged after it is committed.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
+
+from molecule.component.config import Config
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import GroupRecord, TriggerContext
+from molecule.connectors.mqtt.connector import Mqtt
+from molecule.connectors.mqtt.message_ids import EraTracker
+from molecule.connectors.support.brokers import MESSAGE_ID
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.triggers import messages
+from molecule.triggers.messages import Intake, Message, header_facts, header_to_json
+
+if TYPE_CHECKING:
+    from paho.mqtt.client import MQTTMessage
+
+    from molecule.connectors.mqtt._session import Session
+
+_PREFETCH_MAX: Final = 1_000
+_POLL_S: Final = 5
+_REUSED: Final = "numbers are taken again"
+_PROPERTIES: Final = {"ContentType": "content_type", "ResponseTopic": "reply_to"}
+
+
+@trigger(
+    "mqtt",
+    Spec(
+        title="New message",
+        search_terms=("subscribe",),
+        summary="Start an execution for each message on MQTT topics.",
+        fields={
+            "topics": Field.texts(
+                "Topics to subscribe to, with `+` and `#` as wildcards. A topic removed "
+                "from this list stays subscribed until `client_id` changes."
+            ),
+            **messages.FIELDS,
+            "client_id": Field.text(
+                "Client id of the persistent session, which stores messages while no "
+                "node is connected. Default: `molecule-ENVIRONMENT-PROCESS`.",
+                required=False,
+            ),
+            "prefetch": Field.integer(
+                "Maximum number of messages that the broker has delivered but the "
+                "cluster has not yet committed (MQTT 5).",
+                default=100,
+                minimum=1,
+                maximum=_PREFETCH_MAX,
+            ),
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            f"{messages.ERRORS} The trigger is `failing` while the broker is unavailable. "
+            "Messages published at QoS 0, or that the broker has no space for, may be "
+            "lost."
+        ),
+        across_failover=messages.ACROSS_FAILOVER,
+        example=Example(config="{type: mqtt, connection: broker, topics: [gates/+/open]}"),
+    ),
+)
+class MqttMessages:
+    """Subscribes to MQTT topics on one node.
+
+    QoS 2 is not used, because the broker would discard messages that exist only in this node's
+    memory.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self._topics = config.texts("topics")
+        self._client_id = config.optional_text("client_id")
+        self._prefetch = config.integer("prefetch")
+        self._intake = Intake(config, "mqtt")
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
+        return self._intake.admit(document, names)
+
+    async def run(self, context: TriggerContext) -> None:
+        """Receive, submit and acknowledge messages until cancelled."""
+        client: Mqtt = context.client
+        client_id = self._client_id or f"molecule-{context.environment}-{context.process}"
+        group = f"{context.environment}/{context.process}/packets"
+        progress = await context.group(group)
+        eras = EraTracker(progress.through, is_reused=progress.name == _REUSED)
+        async with client.open_session(client_id=client_id, count_max=self._prefetch) as session:
+            if progress.known and not session.is_resumed:
+                context.report_gap(
+                    f"the broker has no session for {client_id}, so the messages on "
+                    f"{', '.join(self._topics)} since the trigger was last connected are lost"
+                )
+            refused = await session.subscribe_to(self._topics)
+            if refused:
+                raise _transient_error(
+                    f"the broker rejected the subscription to {', '.join(refused)}", "not_allowed"
+                )
+            has_acknowledged = False
+            while True:
+                packets = await _next_batch(session, self._prefetch)
+                while packets:
+                    count = eras.covers(packets)
+                    if not count:
+                        if has_acknowledged and not eras.is_reused:
+                            # Confirm that the broker received the acknowledgements. Otherwise it
+                            # could redeliver a message, which would be attributed to the new era.
+                            if not await session.await_round_trip():
+                                raise _transient_error(
+                                    "the broker is not responding", "unreachable"
+                                )
+                            has_acknowledged = False
+                        eras.start(max(eras.before, eras.current, context.now_ms()) + 1)
+                        name = _REUSED if eras.is_reused else "packets"
+                        record = GroupRecord(group, name, eras.current, closed=False)
+                        await context.submit((), record)
+                        continue
+                    taken, packets = packets[:count], packets[count:]
+                    named = [_message(client_id, eras, packet) for packet in taken]
+                    await self._intake.take(context, named)
+                    for packet in taken:
+                        session.acknowledge(packet)
+                    has_acknowledged = True
+                await context.wait(0)
+
+
+async def _next_batch(session: "Session", count_max: int) -> Sequence["MQTTMessage"]:
+    """Return the buffered messages, or none after a timeout. Raises if the connection closed."""
+    packets: list[MQTTMessage] = []
+    try:
+        async with asyncio.timeout(_POLL_S):
+            packets.append(_require_connected(await session.inbox.get()))
+    except TimeoutError:
+        return packets
+    while not session.inbox.empty() and len(packets) < count_max:
+        packets.append(_require_connected(session.inbox.get_nowait()))
+    return packets
+
+
+def _require_connected(arrived: "MQTTMessage | None") -> "MQTTMessage":
+    if arrived is None:
+        raise _transient_error("the connection to the broker was closed", "unreachable")
+    return arrived
+
+
+def _message(client_id: str, eras: EraTracker, packet: "MQTTMessage") -> Message:
+    properties = getattr(packet, "properties", None)
+    facts: dict[str, Any] = {
+        "topic": packet.topic,
+        "retained": bool(packet.retain),
+        "redelivered": bool(packet.dup),
+        "qos": packet.qos,
+        **header_facts(getattr(properties, "UserProperty", ())),
+    }
+    for name, fact_name in _PROPERTIES.items():
+        if hasattr(properties, name):
+            facts[fact_name] = getattr(properties, name)
+    # A QoS 0 message has no packet id and is never redelivered.
+    number = eras.message_id(packet) if packet.qos else None
+    name = facts["headers"].get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
+    return Message(
+        name, bytes(packet.payload), header_to_json(facts), has_place=False, source=packet.topic
+    )
+
+
+def _transient_error(message: str, code: str) -> StepError:
+    return StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)

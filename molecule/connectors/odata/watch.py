@@ -1,0 +1,175 @@
+"""The `odata.watch` trigger: start executions for the changed entities of an entity set.
+
+Invariant: the position moves past a page only together with, or after, that page's submissions.
+"""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from http import HTTPStatus
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import (
+    TRIGGER_PROPERTY,
+    BadRecord,
+    TriggerContext,
+    TriggerSubmission,
+)
+from molecule.connectors.odata import urls
+from molecule.connectors.odata.changes import Change, ChangeSource, DeltaSource, TimestampSource
+from molecule.model.document import Document
+from molecule.model.encoding.payload import encode_value
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming.ids import DocumentId
+from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
+from molecule.triggers.polled_records import submit_records
+from molecule.triggers.progress_store import ProgressStore
+
+_MARGIN_MS: Final = 30_000
+_SUBMISSIONS_PER_COMMIT: Final = 200
+_DATAVERSE_LINK_EXPIRED: Final = "0x80044352"
+
+
+@trigger(
+    "odata.watch",
+    Spec(
+        title="Changed entity",
+        search_terms=("poll", "delta"),
+        summary="Start an execution for each new, changed or deleted entity of an entity set.",
+        fields={
+            "entity_set": urls.ENTITY_SET,
+            "filter": Field.text("Condition in OData syntax (`$filter`).", required=False),
+            **urls.SHAPE_FIELDS,
+            "timestamp": Field.text(
+                "Property that holds the time of the last change, for a service without delta "
+                "links. Deletions are then not detected.",
+                required=False,
+            ),
+            "key_properties": Field.texts(
+                "With `timestamp`: the properties that form the entity's key.", required=False
+            ),
+            "types": urls.TYPES,
+            "margin": Field.duration(
+                "With `timestamp`: delay before a change is read, so that changes with earlier "
+                "timestamps can still commit. Default: 30s."
+            ),
+            "from": Field.choice(
+                "Whether the trigger's first run includes existing entities (`beginning`) or "
+                "skips them (`end`).",
+                ("beginning", "end"),
+                default="beginning",
+            ),
+            "page_size": Field.integer(
+                "Page size to ask the service for.", default=200, minimum=1, maximum=5_000
+            ),
+            "every": Field.duration("Polling interval.", default="30s"),
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "An entity that the process cannot accept becomes a dead letter. The trigger is "
+            "`failing`, and keeps retrying, while the service is unavailable. If the delta link "
+            "has expired, the trigger warns and reads all entities again."
+        ),
+        across_failover=(
+            "The next node resumes at the position that was committed with the last submissions."
+        ),
+        example=Example("{type: odata.watch, connection: erp, entity_set: A_SalesOrder}"),
+    ),
+)
+class ODataWatch:
+    """Polls an entity set on one node."""
+
+    def __init__(self, config: Config) -> None:
+        self._entity_set = urls.read_name(config, "entity_set")
+        self._from_end = config.text("from") == "end"
+        self._every_s = config.duration_ms("every") / 1000
+        if self._every_s <= 0:
+            raise InvalidConfig("every: must be greater than 0")
+        options = urls.read_shape(config)
+        if condition := config.optional_text("filter"):
+            options["$filter"] = condition
+        timestamp, keys = urls.read_name(config, "timestamp"), config.texts("key_properties")
+        if bool(timestamp) != bool(keys):
+            raise InvalidConfig("timestamp and key_properties: set both or neither")
+        if config.has("margin") and not timestamp:
+            raise InvalidConfig("margin: requires timestamp")
+        self._keys = keys
+        self._watched = encode_value([self._entity_set, options, timestamp, list(keys)]).decode()
+        page_size = config.integer("page_size")
+        types = urls.read_types(config)
+        self._source: ChangeSource = DeltaSource(self._entity_set, options, page_size, types)
+        if timestamp:
+            self._source = TimestampSource(
+                *(self._entity_set, options, page_size),
+                order=(timestamp, *keys),
+                types={timestamp: "DateTimeOffset", **types},
+                margin_ms=config.duration_ms("margin") if config.has("margin") else _MARGIN_MS,
+            )
+
+    async def run(self, context: TriggerContext) -> None:
+        """Poll and submit changes until cancelled."""
+        group = f"{context.environment}/{context.process}/entities"
+        store = ProgressStore(context, group, self._watched)
+        position = await store.read()
+        if position is None:
+            position = self._source.start(_now(context), from_end=self._from_end)
+            await store.commit(position)
+        while True:
+            try:
+                page = await self._source.read(context.client, position, _now(context))
+            except StepError as error:
+                if not _has_expired(error) or "link" not in position:
+                    raise
+                context.report_gap(
+                    f"the delta link of {self._entity_set} has expired; reading all entities "
+                    "again, so deletions since the last poll are missed"
+                )
+                position = {}
+                continue
+            if page.changes or page.position != position:
+                await submit_records(
+                    context,
+                    store,
+                    page.position,
+                    page.changes,
+                    to_submission=self._submission,
+                    to_dead_letters=self._dead_letters,
+                    per_commit=_SUBMISSIONS_PER_COMMIT,
+                )
+            position = page.position
+            await context.wait(0 if page.has_more else self._every_s)
+
+    def _submission(self, context: TriggerContext, change: Change) -> TriggerSubmission:
+        properties = {TRIGGER_PROPERTY: self._facts(change)}
+        documents = (Document(DocumentId("0"), change.entity, properties=properties),)
+        stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        # A delta response may identify a deletion and an update of one entity in different ways.
+        entity_key = "/".join(str(change.entity.get(name)) for name in self._keys)
+        stamp = with_default_order(stamp, key=entity_key, source=self._entity_set)
+        key = key_of(context, "entity", encode_value([self._entity_set, change.identity]))
+        return TriggerSubmission(documents, key, stamp, content=key, names_event=True)
+
+    def _facts(self, change: Change) -> dict[str, Any]:
+        return {
+            "name": "odata.watch",
+            "entity_set": self._entity_set,
+            "id": change.id,
+            "deleted": change.is_deleted,
+        }
+
+    def _dead_letters(self, change: Change, reason: str) -> Sequence[BadRecord]:
+        location, facts = change.id or self._entity_set, self._facts(change)
+        return record_to_dead_letters(location, reason, change.entity, facts)
+
+
+def _has_expired(error: StepError) -> bool:
+    response: Any = error.facts.get("response") or {}
+    code = response.get("odata", {}).get("code")
+    return error.facts.get("status") == HTTPStatus.GONE or code == _DATAVERSE_LINK_EXPIRED
+
+
+def _now(context: TriggerContext) -> datetime:
+    return datetime.fromtimestamp(context.now_ms() // 1000, UTC)

@@ -1,0 +1,269 @@
+"""Submit the executions of one table, and follow their outcomes.
+
+Invariant: changes are discarded only while a load is due, and that load starts after they are
+visible. A load is submitted only when the table has no open execution.
+"""
+
+import uuid
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any, Final, Self
+
+from molecule.component.triggering import (
+    TRIGGER_PROPERTY,
+    GroupProgress,
+    SubmissionRefused,
+    TriggerContext,
+    TriggerSubmission,
+)
+from molecule.connectors.sql.replication.hashing import Hasher
+from molecule.connectors.sql.replication.trigger.change_log import Change, Checkpoint
+from molecule.connectors.sql.replication.trigger.plans import Plan
+from molecule.connectors.sql.replication.trigger.settings import Method
+from molecule.connectors.sql.replication.trigger.stored_group import StoredGroup
+from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
+from molecule.connectors.support.warehouses.target import WriteMode
+from molecule.model.document import Document
+from molecule.model.encoding.payload import encode_value
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime import replicated_tables
+from molecule.model.runtime.replicated_tables import SQL_REPLICATE, Phase, TableState
+from molecule.triggers.messages import PERMANENT_REJECTIONS, with_ordering_key
+
+_RETRY_MS_MIN: Final = 5_000
+_RETRY_MS_MAX: Final = 15 * 60_000
+_WAIT_WARNING_MS: Final = 60_000
+_OPEN_MAX: Final = 100
+"""A table with this many waiting executions is loaded again instead."""
+_ROW_OPERATIONS: Final = frozenset({"insert", "update", "delete"})
+
+
+class Table:
+    """One table during one run of the trigger."""
+
+    def __init__(
+        self, context: TriggerContext, name: str, group: str, progress: GroupProgress
+    ) -> None:
+        self._context = context
+        self._group = StoredGroup(context, group, progress)
+        self.name = name
+        self.state = self._saved = replace(TableState.decode(progress.name), table=name)
+        self.plan: Plan | None = None
+        """None if the table cannot be replicated."""
+        self.open = progress.open
+        self.reloads = 0
+        self.current_at_ms = context.now_ms()
+        self.writers: set[str] | None = None
+        """The transactions that a due load waits for, or None until it is about to start."""
+        self._warn_at_ms = 0
+        self._approvals: dict[str, int] = {}
+        self._changes: list[Change] = []
+        self.buffered_bytes = self.buffered_at_ms = 0
+        self.checkpoint: Checkpoint | None = None
+        """The position before the buffered changes."""
+
+    @classmethod
+    async def read(cls, context: TriggerContext, name: str) -> Self:
+        """Return the table as it was stored. An operator's request restarts the trigger."""
+        names = context.environment, context.process, name
+        group = replicated_tables.table_group(*names)
+        table = cls(context, name, group, await context.group(group))
+        table.reloads = (await context.group(replicated_tables.reload_group(*names))).round
+        return table
+
+    async def save(self) -> None:
+        """Commit the state if it has changed."""
+        if self.state != self._saved:
+            await self._group.write(self.state.encode())
+            self._saved = self.state
+
+    async def release_approved(self, state: TableState) -> TableState:
+        """Return `state` without holding the columns that were approved since they were held."""
+        context, held = self._context, {}
+        for column in state.held:
+            if column not in self._approvals:
+                group = replicated_tables.approval_group(
+                    context.environment, context.process, self.name, column
+                )
+                self._approvals[column] = (await context.group(group)).round
+            approvals = self._approvals[column]
+            if state.earlier_approvals.get(column, approvals) == approvals:
+                held[column] = approvals
+        return replace(state, held=list(held), earlier_approvals=held)
+
+    def follow(self, plan: Plan) -> None:
+        """Adopt a plan, and load the table again at once if its definition has changed."""
+        self.plan = plan
+        if plan.note and plan.note != self.state.note:
+            self._context.report_warning(f"table {self.name} {plan.note}")
+        self._set(note=plan.note)
+        if plan.digest != self.state.definition:
+            self._set(definition=plan.digest, failures=0, retry_at_ms=0, error="")
+            self.require_load()
+
+    def stop(self, phase: Phase, error: str = "") -> None:
+        """Submit nothing until the table has a plan again."""
+        if error and error != self.state.error:
+            self._context.report_warning(f"table {self.name} is not replicated: {error}")
+        self.plan = None
+        self.require_load()
+        self._set(phase=phase, error=error, definition="", note="")
+
+    def require_load(self) -> None:
+        """Discard the buffered changes in favour of a load of all rows."""
+        self._set(is_load_due=True, phase=Phase.FAILING if self.state.error else Phase.LOADING)
+        self.writers = None
+        self._take_changes()
+
+    def expect_load(self, log_end: list[int], writers: set[str]) -> None:
+        """Keep the changes after `log_end`, which the coming load may not see."""
+        self._set(last_change=log_end)
+        now_ms = self._context.now_ms()
+        if self.writers is None:
+            self.writers, self._warn_at_ms = writers, now_ms + _WAIT_WARNING_MS
+        self.writers &= writers
+        if self.writers and now_ms >= self._warn_at_ms:
+            self._warn_at_ms = now_ms + _WAIT_WARNING_MS
+            self._context.report_warning(
+                f"the load of table {self.name} waits for the transaction {min(self.writers)}"
+            )
+
+    async def observe(self) -> None:
+        """Account for the executions that have ended."""
+        state = self.state
+        if not self.open and state.settled == state.submitted:
+            return
+        progress = await self._context.group(self._group.id)
+        self.open, unsuccessful = progress.open, progress.failed + progress.cancelled
+        settled = max(state.settled, state.submitted - self.open)
+        self._set(settled=settled, unsuccessful=unsuccessful)
+        if state.is_load_due:
+            return
+        if unsuccessful > state.unsuccessful:
+            by_cursor = self.plan is not None and self.plan.method is Method.CURSOR
+            self._fail(
+                "an execution failed or was cancelled",
+                needs_load=not by_cursor or state.load > state.settled,
+            )
+        elif settled > state.settled:
+            self._set(phase=Phase.REPLICATING, error="")
+            # If loads succeed and changes fail, the delay between loads must keep growing.
+            if settled > state.load or (self.plan and self.plan.method is Method.FULL):
+                self._set(failures=0)
+            if not self.open:
+                self.current_at_ms = max(self.current_at_ms, state.read_at_ms)
+
+    def buffer(self, changes: list[Change], before: Checkpoint) -> None:
+        """Keep the changes that no execution and no load has."""
+        if self.state.is_load_due and self.writers is None:
+            return
+        if changes := [change for change in changes if change.order > self.state.last_change]:
+            if not self._changes:
+                self.checkpoint, self.buffered_at_ms = before, self._context.now_ms()
+            self._changes += changes
+            self.buffered_bytes += len(encode_value([change.event for change in changes]))
+
+    async def submit_read(self, plan: Plan, hasher: Hasher | None) -> None:
+        """Submit the load that is due, or else a read from the cursor on."""
+        now_ms, state, mode = self._context.now_ms(), self.state, WriteMode.MERGE
+        if state.is_load_due:
+            mode = WriteMode.REPLACE
+            state = replace(state, is_load_due=False, load=state.submitted + 1, loaded_at_ms=now_ms)
+        order: dict[str, Any] = {"cursor": plan.cursor} if plan.cursor else {}
+        if hasher is not None and state.hashed:
+            order["key_id"] = hasher.key_id
+        await self._submit(replace(state, read_at_ms=now_ms), mode, order)
+
+    async def submit_changes(self, hasher: Hasher | None, read_at_ms: int) -> None:
+        """Submit the buffered changes, or require a load if they cannot be merged."""
+        state, changes = self.state, self._take_changes()
+        if not changes:
+            return
+        columns = state.columns
+        events = [_outgoing(change, state, columns, hasher) for change in changes]
+        if state.is_load_due or self.open >= _OPEN_MAX or None in events:
+            self.require_load()
+            return
+        state = replace(state, last_change=changes[-1].order, read_at_ms=read_at_ms)
+        await self._submit(state, WriteMode.MERGE, {"changes": events})
+
+    async def _submit(self, state: TableState, mode: WriteMode, order: dict[str, Any]) -> None:
+        context, number = self._context, state.submitted + 1
+        state = replace(state, submitted=number)
+        shared = replicated_tables.shared_name(context.process, self.name)
+        write = ReplicatedTable(
+            state.target,
+            mode,
+            tuple(state.key),
+            state.columns,
+            changes="changes" in order,
+            state=shared,
+            number=number,
+        )
+        facts = {"name": SQL_REPLICATE, "table": self.name, REPLICATION: write.to_json()}
+        value = {"table": self.name, "state": shared, "number": number, **order}
+        documents = (Document(DocumentId("0"), value, properties={TRIGGER_PROPERTY: facts}),)
+        key = f"{context.environment}/{context.process}/replication/{uuid.uuid4().hex}"
+        try:
+            stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+            stamp = with_ordering_key(stamp, self.name)
+            await self._group.write(state.encode(), TriggerSubmission(documents, key, stamp, key))
+        except (StepError, SubmissionRefused) as error:
+            if (
+                isinstance(error, SubmissionRefused)
+                and error.reason_code not in PERMANENT_REJECTIONS
+            ):
+                raise
+            self._fail(f"an execution was refused: {error.message}", needs_load=True)
+            return
+        self.state = self._saved = state
+        self.open += 1
+
+    def _fail(self, error: str, *, needs_load: bool) -> None:
+        delay_ms = min(_RETRY_MS_MIN << self.state.failures, _RETRY_MS_MAX)
+        self._set(
+            phase=Phase.FAILING,
+            error=error,
+            failures=self.state.failures + 1,
+            retry_at_ms=self._context.now_ms() + delay_ms,
+            settled=self.state.submitted,
+        )
+        if needs_load:
+            self.require_load()
+
+    def _take_changes(self) -> list[Change]:
+        changes, self._changes = self._changes, []
+        self.buffered_bytes, self.checkpoint = 0, None
+        return changes
+
+    def _set(self, **fields: Any) -> None:
+        self.state = replace(self.state, **fields)
+
+
+def _outgoing(
+    change: Change, state: TableState, columns: dict[str, str], hasher: Hasher | None
+) -> dict[str, Any] | None:
+    """Return the part of an event that may leave the source, or None if it cannot be merged."""
+
+    def project(row: dict[str, Any] | None, names: Iterable[str]) -> dict[str, Any] | None:
+        if row is None:
+            return None
+        kept = {name: row[name] for name in names}
+        if hasher is not None:
+            kept |= {name: hasher.hash(kept[name]) for name in state.hashed if name in kept}
+        return kept
+
+    event = change.event
+    if event["op"] not in _ROW_OPERATIONS:
+        return None
+    unchanged = [name for name in event["unchanged"] if name in columns]
+    try:
+        row = project(event["row"], (name for name in columns if name not in unchanged))
+        old = project(event["old"], state.key)
+        key = {name: (row or old or {})[name] for name in state.key}
+    except KeyError:  # The table had other columns at the time.
+        return None
+    outgoing = {"op": event["op"], "key": key, "row": row, "old": old, "unchanged": unchanged}
+    nulls = [name for name in change.json_nulls if name in columns and name not in state.hashed]
+    return outgoing | {"json_nulls": nulls} if nulls else outgoing

@@ -1,0 +1,137 @@
+"""Keep the replicated tables and their plans in line with the source's catalog."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from molecule.component.triggering import TriggerContext
+from molecule.connectors.sql.cdc.session import setup_error
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.replication.catalog import SourceTable, read_tables
+from molecule.connectors.sql.replication.hashing import Hasher
+from molecule.connectors.sql.replication.trigger import plans
+from molecule.connectors.sql.replication.trigger.plans import Plan
+from molecule.connectors.sql.replication.trigger.publication import Publication
+from molecule.connectors.sql.replication.trigger.settings import Method, Settings
+from molecule.connectors.sql.replication.trigger.table import Table
+from molecule.model.runtime.replicated_tables import Phase, SourceState, TableState
+
+
+class TableSet:
+    """All tables that the trigger has found."""
+
+    def __init__(self, settings: Settings, context: TriggerContext, client: Sql) -> None:
+        self._settings, self._context, self._client = settings, context, client
+        self._selection = settings.selection
+        self.hasher = Hasher(client) if self._selection.hash else None
+        self._tables: dict[str, Table] = {}
+        self.captured: dict[str, Table] = {}
+        """The tables that take changes from the log, by their qualified names."""
+        self.matched_patterns: list[str] = []
+        self._unmatched: list[str] = []
+
+    def __iter__(self) -> Iterator[Table]:
+        return iter(self._tables.values())
+
+    async def restore(self, stored: SourceState) -> None:
+        """Read the state of the known tables."""
+        self.matched_patterns = stored.matched_patterns
+        for name, current_at_ms in stored.current_at_ms.items():
+            table = self._tables[name] = await Table.read(self._context, name)
+            table.current_at_ms = current_at_ms
+
+    async def read_catalog(self) -> dict[str, SourceTable]:
+        """Return the selected tables. Raises `StepError` if a pattern seems to be mistyped."""
+        selection = self._selection
+        found = await read_tables(self._client, selection.includes, self._settings.timeout_s)
+        if not found and not self._tables:
+            raise setup_error(
+                f"tables: no table matches {', '.join(selection.tables)}; write SCHEMA.TABLE for "
+                "a table outside the default schema, and check the user's privileges",
+                "no_match",
+            )
+        unmatched = selection.unmatched(found)
+        for pattern in unmatched:
+            if pattern not in self.matched_patterns:
+                raise setup_error(
+                    f"the pattern {pattern} in `exclude` or `hash` matches no column of the "
+                    "selected tables, so nothing is replicated; correct or remove it",
+                    "no_match",
+                )
+            if pattern not in self._unmatched:
+                self._context.report_warning(
+                    f"the pattern {pattern} no longer matches any column, so new tables are held; "
+                    "correct or remove it"
+                )
+        self._unmatched, self.matched_patterns = unmatched, [*selection.exclude, *selection.hash]
+        return {table.name: table for table in found}
+
+    async def refresh(self, publication: Publication | None, log: str) -> None:
+        """Give each table its current columns and plan, or the reason why it has none."""
+        found = await self.read_catalog()
+        known = [table.state for table in self] or None
+        for name in self._tables.keys() - found.keys():
+            self._tables[name].stop(Phase.DROPPED)
+        for name, source in found.items():
+            if name not in self._tables:
+                self._tables[name] = await Table.read(self._context, name)
+            await self._classify(self._tables[name], source, known)
+        chosen = self._choose_plans(found)
+        captured = [plan.source for plan in chosen if plan.method is Method.CDC]
+        errors = await publication.publish(captured) if publication else {}
+        self.captured = {}
+        for plan in chosen:
+            table = self._tables[plan.source.name]
+            if table.name in errors:
+                table.stop(Phase.FAILING, errors[table.name])
+                continue
+            key_id = self.hasher.key_id if self.hasher and table.state.hashed else ""
+            others = log, key_id, table.reloads, self._context.destinations
+            table.follow(replace(plan, digest=plans.digest(plan, table.state, *others)))
+            if plan.method is Method.CDC:
+                self.captured[plan.source.qualified_name] = table
+
+    async def _classify(
+        self, table: Table, source: SourceTable, known: list[TableState] | None
+    ) -> None:
+        selection, before = self._selection, table.state
+        if self._unmatched and not before.source_columns:
+            selection = replace(selection, holds_new_columns=True)
+        if self._settings.method is Method.CDC:
+            for name in source.unlogged_columns:
+                del source.columns[name]
+                if not before.source_columns:
+                    self._context.report_warning(
+                        f"{table.name}.{name} is left out, because the log lacks generated columns"
+                    )
+        state = await table.release_approved(selection.classify(source, before, known))
+        columns = state.columns
+        table.state = replace(
+            state,
+            source=source.source,
+            key=source.key if columns.keys() >= set(source.key) else [],
+            hashed=[name for name in state.hashed if name in columns],
+        )
+        if held := [name for name in state.held if name not in before.held]:
+            self._context.report_warning(
+                f"table {table.name} has new or renamed columns that are held: {', '.join(held)}; "
+                "add them to `exclude`, or run `molecule replication approve`"
+            )
+
+    def _choose_plans(self, found: dict[str, SourceTable]) -> list[Plan]:
+        chosen: list[Plan] = []
+        owners: dict[str, str] = {}
+        # A table that has been written keeps its target.
+        for name in sorted(found, key=lambda name: -self._tables[name].state.read_at_ms):
+            table, target = self._tables[name], self._selection.target(found[name])
+            table.state = replace(table.state, target=target)
+            if (owner := owners.setdefault(target, name)) != name:
+                table.stop(
+                    Phase.FAILING,
+                    f'table {owner} also has the target {target}; add "!{name}" to `tables`, and '
+                    "replicate it in a process with another `prefix`",
+                )
+            elif not table.state.columns:
+                table.stop(Phase.HELD)
+            else:
+                chosen.append(plans.choose(self._settings, found[name], table.state))
+        return chosen

@@ -1,1 +1,0 @@
-"""The `*.watch` triggers, which poll folders, buckets and database tables."""
