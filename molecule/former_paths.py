@@ -53,6 +53,7 @@ MOVED: dict[str, str] = {
     "triggers.watch": "connectors.file.watch",
     "triggers.brokers": "triggers",
     "triggers.mllp": "connectors.mllp",
+    "extensions": "connectors",
 }
 """The current name of each moved module or package, below `molecule`."""
 

@@ -25,12 +25,7 @@ from molecule.expression.engine_factory import create_engine
 from molecule.model.errors import InvalidConfig, UnknownComponent
 from molecule.model.settings import node_software
 
-BUILT_IN: Final = (
-    "molecule.steps",
-    "molecule.connectors",
-    "molecule.triggers",
-    "molecule.extensions",
-)
+BUILT_IN: Final = ("molecule.steps", "molecule.connectors", "molecule.triggers")
 ENTRY_POINT_GROUP: Final = node_software.ENTRY_POINT_GROUP
 _REQUIRED_MEMBERS: Final = {
     "step": (),

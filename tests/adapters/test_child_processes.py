@@ -16,6 +16,6 @@ def test_a_child_gets_no_credentials(monkeypatch):
 
 def test_components_start_processes_only_through_the_launcher():
     starts = re.compile(r"subprocess\.(Popen|run|call|check_\w+)\(|create_subprocess_")
-    folders = ("steps", "connectors", "triggers", "extensions", "worker", "node")
+    folders = ("steps", "connectors", "triggers", "worker", "node")
     files = [file for name in folders for file in (ROOT / "molecule" / name).rglob("*.py")]
     assert [file.name for file in files if starts.search(file.read_text())] == ["_guard.py"]

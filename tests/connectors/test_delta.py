@@ -20,8 +20,8 @@ import pytest_asyncio
 from obstore.exceptions import AlreadyExistsError
 
 from molecule import sdk
-from molecule.extensions.delta import _layout, _merging, _predicates, _target
-from molecule.extensions.delta._folder import TableFolder
+from molecule.connectors.delta import _layout, _merging, _predicates, _target
+from molecule.connectors.delta._folder import TableFolder
 from molecule.sdk import testing
 from molecule.sdk.warehouses import DELETED, WriteMode, WritePlan
 from tests.connectors import delta_lakes, seaweedfs_server

@@ -10,8 +10,8 @@ import pytest
 
 from molecule.component.contract import TableChange
 from molecule.component.paging import page_key
+from molecule.connectors.edi import parsed_input
 from molecule.engine.protocol.instructions import Confirmed
-from molecule.extensions.edi import parsed_input
 from molecule.model.errors import InvalidConfig, InvalidInput, StepError
 from molecule.node.monitoring.edi_exchanges import count_overdue
 from molecule.node.queries.partners import PartnerQueries

@@ -4,8 +4,8 @@ from urllib.parse import unquote
 
 import pytest
 
-from molecule.extensions.fhir import search_parameters
-from molecule.extensions.fhir.connector import Response
+from molecule.connectors.fhir import search_parameters
+from molecule.connectors.fhir.connector import Response
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.sdk import testing

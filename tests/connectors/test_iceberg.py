@@ -17,8 +17,8 @@ import pytest
 from pyiceberg import manifest as manifests
 from pyiceberg.typedef import Record
 
-from molecule.extensions.iceberg import _maintenance, _merging, _snapshots, _writing, effect_keys
-from molecule.extensions.iceberg._files import Files
+from molecule.connectors.iceberg import _maintenance, _merging, _snapshots, _writing, effect_keys
+from molecule.connectors.iceberg._files import Files
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StaleToken, StepError
 from molecule.sdk import testing

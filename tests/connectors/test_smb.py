@@ -16,7 +16,7 @@ from smbprotocol.session import Session
 from smbprotocol.tree import TreeConnect
 
 from molecule.cli.client.polling import poll_until
-from molecule.extensions.smb._transport import SocketTransport
+from molecule.connectors.smb._transport import SocketTransport
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.network.connection_stages import stage_of

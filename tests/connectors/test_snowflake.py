@@ -28,7 +28,7 @@ def account():
 
 @pytest.fixture
 def server(account, monkeypatch):
-    monkeypatch.setattr("molecule.extensions.snowflake._transport.BACKOFF_S", 0)
+    monkeypatch.setattr("molecule.connectors.snowflake._transport.BACKOFF_S", 0)
     account.reset()
     yield account
     assert not account.sessions
@@ -282,7 +282,7 @@ async def test_a_merge_is_one_statement_in_a_transaction_without_ddl(server, cli
 
 
 async def test_a_load_of_several_files_is_counted_and_not_repeated(server, client, monkeypatch):
-    monkeypatch.setattr("molecule.extensions.snowflake._staging.FILE_BYTES", 1)
+    monkeypatch.setattr("molecule.connectors.snowflake._staging.FILE_BYTES", 1)
     rows = {"n": [1, 2, 3]}
     server.before("COPY", lambda: arrow_result("TEXT", 0, ["0 files processed"]))
     assert "staged 0 of 3" in (await error_of(commit(client, "parts", "1", rows))).message

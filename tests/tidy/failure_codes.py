@@ -21,7 +21,6 @@ PACKAGES = (
     "molecule/cluster",
     "molecule/worker",
     "molecule/triggers",
-    "molecule/extensions",
     "molecule/node",
 )
 _SHARED_FACTORIES = {

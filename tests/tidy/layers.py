@@ -122,9 +122,10 @@ def _import_violation(
     imported = candidates[-1]
     if not imported.startswith("molecule"):
         return _library_violation(rules, module, imported)
-    if package == "extensions":
-        is_public = re.match(r"molecule\.(sdk|extensions)\b", candidates[0])
-        return None if is_public else "an extension may import only molecule.sdk"
+    if package.startswith("connectors."):  # The page places these above the SDK.
+        public = ["sdk", *(name for name in layer.packages if name.startswith("connectors."))]
+        is_public = f"{_short(candidates[0])}.".startswith(tuple(f"{name}." for name in public))
+        return None if is_public else f"{package} may import only molecule.sdk"
     if imported.startswith("molecule.wire") or candidates[0].startswith("molecule.wire"):
         low = layer.number < WIRE_FROM_LAYER or layer.number == 3
         return "this layer must not import molecule.wire" if low else None

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from molecule.extensions.snowflake.names import TableName
-from molecule.extensions.snowflake.statement import parse_statement
+from molecule.connectors.snowflake.names import TableName
+from molecule.connectors.snowflake.statement import parse_statement
 from molecule.sdk import InvalidConfig, StepError, testing
 
 

@@ -8,8 +8,8 @@ from uuid import UUID
 
 import pytest
 
-from molecule.extensions.amqp1._codec import Described, Symbol, Timestamp, encode
-from molecule.extensions.amqp1._composites import composite, describe, parse
+from molecule.connectors.amqp1._codec import Described, Symbol, Timestamp, encode
+from molecule.connectors.amqp1._composites import composite, describe, parse
 from molecule.sdk import testing as kit
 from tests.connectors.amqp1.clients import connected, publish, trigger
 from tests.connectors.amqp1.fake_broker import fake_broker

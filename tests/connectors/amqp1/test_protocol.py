@@ -5,11 +5,11 @@ import json
 
 import pytest
 
+from molecule.connectors.amqp1 import _connection
+from molecule.connectors.amqp1._addresses import detect_broker
+from molecule.connectors.amqp1._codec import encode
+from molecule.connectors.amqp1._composites import composite, describe, parse
 from molecule.connectors.support.outbound_guard import OutboundGuard
-from molecule.extensions.amqp1 import _connection
-from molecule.extensions.amqp1._addresses import detect_broker
-from molecule.extensions.amqp1._codec import encode
-from molecule.extensions.amqp1._composites import composite, describe, parse
 from molecule.model.errors import StaleToken, StepError
 from molecule.model.settings.outbound_list import OutboundList
 from tests.components.builders import Fence, a_step

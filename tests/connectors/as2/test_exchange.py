@@ -11,10 +11,10 @@ import pytest
 from aiohttp import web
 
 from molecule.cli.client.polling import poll_until
-from molecule.extensions.as2 import _mime, _outbox, _receipts, _smime
-from molecule.extensions.as2._blobs import CHUNK_BYTES, Blob
-from molecule.extensions.as2._keys import Keys
-from molecule.extensions.as2._refusals import Refusal
+from molecule.connectors.as2 import _mime, _outbox, _receipts, _smime
+from molecule.connectors.as2._blobs import CHUNK_BYTES, Blob
+from molecule.connectors.as2._keys import Keys
+from molecule.connectors.as2._refusals import Refusal
 from molecule.sdk import ErrorClass, StepError, testing
 from tests.connectors import certificates, programs
 from tests.connectors.as2.identities import make_identity

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.connectors.snowflake import _results as snowflake_results
 from molecule.connectors.support.warehouses import survey
-from molecule.extensions.snowflake import _results as snowflake_results
 from molecule.sdk import StepError, testing, warehouses
 from tests.connectors import delta_lakes, iceberg_lakes, snowflake_server
 from tests.connectors.warehouses import memory

@@ -1,1 +1,0 @@
-"""Bundled connectors that import only `molecule.sdk`, as an installed extension would."""
