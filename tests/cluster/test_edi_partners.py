@@ -9,7 +9,7 @@ from tests.cluster.polling import retry_until_success
 from tests.connectors import programs
 from tests.connectors.as2.identities import make_identity
 from tests.connectors.as2.stations import station, url_of
-from tests.connectors.test_edi_schemas import ORDER, orders
+from tests.connectors.edi.test_edi_schemas import ORDER, orders
 
 ENVIRONMENT = "partners"
 PROCESSES = {

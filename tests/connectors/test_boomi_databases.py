@@ -8,7 +8,7 @@ import pytest_asyncio
 import yaml
 
 from molecule.boomi import export_reader, repository
-from tests.connectors import test_sql_batches
+from tests.connectors.sql import test_sql_batches
 from tests.fakes.loads import Load
 from tests.unit.boomi import exports as x
 

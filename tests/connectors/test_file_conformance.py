@@ -10,7 +10,7 @@ import pytest_asyncio
 from molecule.sdk import testing as kit
 from tests.connectors import seaweedfs_server
 from tests.connectors.file_servers import SERVERS, openssh, samba
-from tests.connectors.test_object import a_lake, content
+from tests.connectors.object.test_object import a_lake, content
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

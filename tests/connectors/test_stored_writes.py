@@ -18,8 +18,8 @@ from molecule.support.call_timeouts import RollingTimeouts
 from tests.components.builders import REGISTRY
 from tests.connectors import seaweedfs_server
 from tests.connectors.file_servers import SERVERS
-from tests.connectors.test_object import a_lake, content
-from tests.connectors.test_remote_files import opened
+from tests.connectors.object.test_object import a_lake, content
+from tests.connectors.remote.test_remote_files import opened
 
 pytestmark = pytest.mark.server
 

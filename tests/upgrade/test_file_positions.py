@@ -20,7 +20,7 @@ from molecule.formats.streaming_split import Cursor, PartReader
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
 from tests.components.trigger_fakes import Cluster
-from tests.components.triggers.test_file_watch import live
+from tests.connectors.file.test_file_watch import live
 
 CSV = b'id,text\n1,a\n,\n2,"open\n3,c\n4,"d, e"\n5,f\n,\n6,g\n7,h\n'
 RECOVERED = [10**10 + 2, 2 * 10**10 + 2]

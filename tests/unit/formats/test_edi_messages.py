@@ -17,7 +17,7 @@ from molecule.formats.records import ReadOptions
 from molecule.formats.schemas.schema_files import load_named
 from molecule.formats.schemas.sources import BUILT_IN
 from molecule.model.errors import InvalidConfig
-from tests.connectors.test_edi import x12
+from tests.connectors.edi.test_edi import x12
 
 BEG, PO1 = "BEG*00*SA*0047**20260301~", "PO1*1*2*EA*9.9**VP*00417~"
 BSN = "BSN*00*S1*20260301*1200~"

@@ -1,6 +1,6 @@
 """Lint notices when all items of a paged operation would go to the same file."""
 
-from tests.components.connectors.openapi import shop
+from tests.connectors.openapi import shop
 
 PROCESS = """\
 molecule: 1

@@ -3,7 +3,7 @@
 import base64
 
 from molecule.api.design.connector_models import ImportedConnector, ImportedOperations
-from tests.components.connectors.openapi import shop
+from tests.connectors.openapi import shop
 
 
 async def test_a_draft_can_use_an_import_before_it_is_deployed(api):

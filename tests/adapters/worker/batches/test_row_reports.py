@@ -7,7 +7,7 @@ import pytest
 from molecule.config import Limits
 from molecule.model.encoding import payload
 from tests.components.trigger_fakes import Cluster
-from tests.components.triggers.test_file_watch import live, names
+from tests.connectors.file.test_file_watch import live, names
 from tests.fakes.loads import Load
 
 CSV = 'sku,n\na,1,extra\n"b\nb",2\n\nc,-3\nd,x\ne,5\nf,6\ng,-7\n'

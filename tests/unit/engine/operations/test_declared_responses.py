@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from molecule.engine.protocol.instructions import Finish
-from tests.components.triggers.test_http_listen import a_definition
+from tests.connectors.http.test_http_listen import a_definition
 from tests.fakes import loads
 from tests.fakes.executions import Execution, a_process, documents
 

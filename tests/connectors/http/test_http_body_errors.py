@@ -1,0 +1,126 @@
+"""Refusals with a success status, through the client that `process test` uses."""
+
+import pytest
+
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.rehearsal.mock_targets import MockHttpClient
+from tests.components.builders import a_call, a_context, a_document, a_step
+from tests.connectors.openapi import shop
+from tests.fakes.scripted_http import run
+
+QUERY, MUTATION = {"query": "# all\n{ a }"}, {"query": "mutation M($n: Int) { a b }"}
+ERRORS = {"errors": [{"message": "No stock"}]}
+THROTTLED = {"errors": [{"message": "Wait", "extensions": {"code": "THROTTLED"}}]}
+CALL = {"jsonrpc": "2.0", "id": 1, "method": "book"}
+REFUSED = {"jsonrpc": "2.0", "id": 1, "error": {"code": 3, "message": "No stock"}}
+DECLARED = {"error_if": "ok = false", "retry_if": "why = 'busy'", "error_reason": "why"}
+
+
+def mock(*bodies):
+    return MockHttpClient(iter({"status": 200, "body": body} for body in bodies).__next__)
+
+
+def post(sent, body, **fields):
+    return run(mock(body), "http.request", sent, **{"method": "POST", **fields})
+
+
+async def error_of(attempt):
+    with pytest.raises(StepError) as raised:
+        await attempt
+    return raised.value
+
+
+@pytest.mark.parametrize(
+    ("sent", "body", "fields", "code"),
+    [
+        (QUERY, ERRORS | {"data": {"a": 1}}, {}, "graphql_error"),
+        ([QUERY, QUERY], [{"data": {}}, ERRORS], {"response": "full"}, "graphql_error"),
+        ({}, ERRORS, {"method": "GET", "query": QUERY}, "graphql_error"),
+        ({"id": "stored"}, ERRORS, {"path": "/graphql"}, "graphql_error"),
+        ("{ a }", ERRORS, {"headers": {"Content-Type": "application/graphql"}}, "graphql_error"),
+        (MUTATION, ERRORS | {"data": {"a": None}}, {}, "graphql_error"),
+        (MUTATION, ERRORS | {"data": {"a": 1}}, {"retry_if": "errors"}, "partly_applied"),
+        (CALL, REFUSED, {"response_format": "bytes"}, "json_rpc_error"),
+        ({"method": "a", "params": []}, {"id": 1, "error": ["No stock"]}, {}, "json_rpc_error"),
+        ([CALL, CALL], REFUSED, {}, "json_rpc_error"),
+        ([CALL, CALL], [REFUSED, REFUSED], {}, "json_rpc_error"),
+        ([CALL, CALL], [{"id": 2, "result": 1}, REFUSED], {}, "partly_applied"),
+        ({}, {"ok": False, "why": "No stock"}, DECLARED, "error_in_body"),
+        ({}, "<fault>No stock</fault>", {"error_if": "$contains($, '<fault>')"}, "error_in_body"),
+    ],
+)
+async def test_a_refusal_is_permanent_and_has_the_reason(sent, body, fields, code):
+    error = await error_of(post(sent, body, **fields))
+    assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, code)
+    assert "No stock" in error.message
+    assert error.facts["response"]["body"] == body
+
+
+@pytest.mark.parametrize(
+    ("sent", "body", "fields"),
+    [
+        ({"query": "query logs"}, ERRORS, {}),
+        ({"query": '{"level": 3}'}, ERRORS, {}),
+        ({}, [REFUSED], {"method": "GET"}),
+        ({"method": "card"}, {"id": 1, "error": "declined"}, {}),
+        (QUERY, {"data": ERRORS, "errors": []}, {}),
+        (CALL, {"id": 1, "result": REFUSED, "error": None}, {}),
+        (QUERY, ERRORS, {"detect_errors": False}),
+        (QUERY, ERRORS, {"accept_status": "any"}),
+        ({}, {"ok": True}, DECLARED),
+        ({}, None, DECLARED),
+    ],
+)
+async def test_ordinary_data_is_a_result(sent, body, fields):
+    assert (await post(sent, body, **fields)).values == (body,)
+
+
+async def test_throttling_is_retried_and_an_unchecked_write_is_in_doubt():
+    for attempt in (post(MUTATION, THROTTLED), post({}, {"ok": False, "why": "busy"}, **DECLARED)):
+        assert (await error_of(attempt)).error_class is ErrorClass.TRANSIENT_DEFINITE
+    error = await error_of(post({}, {"n": "x"}, error_if="n > 1"))
+    assert error.error_class is ErrorClass.TRANSIENT_UNKNOWN
+
+
+def pages(last, **fields):
+    client = mock({"data": {"edges": [{"node": 1}]}, "next": "a"}, last)
+    return run(client, "http.paginate", by="cursor", next="next", **fields)
+
+
+@pytest.mark.parametrize("items", ["$list(data.edges.node)", "data.edges.node"])
+async def test_an_error_page_does_not_end_the_list_but_an_empty_one_does(items):
+    for last, fields in (
+        (ERRORS | {"data": {"edges": []}}, {"method": "POST", "body": QUERY}),
+        ({"error": "No stock"}, {}),
+        ({"why": "No stock"}, {"error_if": "why"}),
+    ):
+        error = await error_of(pages(last, items=items, **fields))
+        assert (error.error_class, "No stock" in error.message) == (ErrorClass.PERMANENT, True)
+    assert (await pages({"data": {"edges": []}, "error": "none"}, items=items)).values == (1,)
+
+
+async def test_a_page_without_its_list_is_quoted():
+    message = (await error_of(pages({"why": "No stock"}, items="data.edges"))).message
+    assert "No stock" in message
+    assert "$list" not in message
+
+
+def perform(step, body):
+    request = step.component.prepare(a_document(QUERY), a_context())
+    return step.component.perform(mock(body), request, a_call())
+
+
+async def test_an_imported_operation_can_declare_errors():
+    step = shop.make_step("type: shop.refund, body: {cents: 5}, error_if: errors")
+    assert "No stock" in (await error_of(perform(step, ERRORS))).message
+
+
+async def test_verify_receives_not_found_but_fails_if_its_query_did_not_run():
+    post = "type: http.request, connection: c, method: POST"
+    steps = f"[{{id: v, {post}, effect: pure}}]"
+    step = a_step(f"{{{post}, verify: {{steps: {steps}, done_if: a = 1, not_done_if: a = 0}}}}")
+    (check,) = step.verify.steps
+    missing = {"data": {"a": None}, "errors": [{"message": "Not found", "path": ["a"]}]}
+    assert (await perform(check, missing)).values[0]["body"] == missing
+    assert (await error_of(perform(check, THROTTLED))).error_code == "graphql_error"

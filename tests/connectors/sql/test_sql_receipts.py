@@ -1,0 +1,167 @@
+"""The counts that real databases confirm, also if triggers or rules intercept a write."""
+
+from dataclasses import astuple
+
+import pytest
+
+from molecule.component.contract import Receipt
+from molecule.config import Limits
+from molecule.engine.operations import request_accounting
+from molecule.model.effect import ErrorClass
+from tests.components.builders import performed
+from tests.connectors.sql import test_sql_batches
+from tests.connectors.sql.test_sql_bulk_statements import only
+from tests.connectors.sql_steps import opened, refused, step
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+database, target = test_sql_batches.database, test_sql_batches.target
+
+INSERT = "type: sql.insert, table: t"
+UPSERT = "type: sql.upsert, table: t, match: id"
+EXECUTE = "type: sql.execute, parameters: {id: id, n: n}, statement: '%s'"
+OWN_INSERT = "INSERT INTO t (id, n) VALUES (:id, :n)"
+
+
+def rows(ids, n=1):
+    return [{"id": id_, "n": n} for id_ in ids]
+
+
+@pytest.fixture(params=["single", "batched"])
+def write(request, target, monkeypatch):
+    """Return a function that writes rows and returns the sum of the receipts."""
+    receipts = []
+
+    def record(_run, flow, reply):
+        if flow.facts.path == "write":
+            receipts.append(reply.receipt)
+
+    async def run(config, given, rejected=0):
+        receipts.clear()
+        if request.param == "batched":
+            load = target.load(config, given, limits=Limits(batch_rows=17))
+            assert len((await load.outcome()).dead_letters) == rejected
+        else:
+            async with opened(target.settings) as client:
+                for number, row in enumerate(given):
+                    step_config = f"{{connection: c, {config}}}"
+                    reply = await performed(client, step_config, row, key=f"k{number}")
+                    receipts.append(reply.receipt)
+        if None in receipts:
+            return None
+        return Receipt(*map(sum, zip(*map(astuple, receipts), strict=True)))
+
+    monkeypatch.setattr(request_accounting, "_count_receipt", record)
+    return run
+
+
+async def discard(target, event, condition, action=""):
+    """Add a trigger that discards the rows which satisfy a condition."""
+    body = "BEGIN SELECT RAISE(IGNORE); END"
+    if "sqlite:" not in target.settings:
+        await target.run(
+            "CREATE OR REPLACE FUNCTION discard() RETURNS trigger LANGUAGE plpgsql "
+            f"AS 'BEGIN {action} RETURN NULL; END'"
+        )
+        body = "EXECUTE FUNCTION discard()"
+    await target.run(f"CREATE TRIGGER d BEFORE {event} ON t FOR EACH ROW WHEN ({condition}) {body}")
+
+
+async def test_ordinary_writes_leave_no_difference(target, write):
+    for known in (0, 20):
+        assert await write(f"{INSERT}, exactly_once: true", rows(range(20))) == Receipt(
+            20, 20, 0, known
+        )
+    assert await write(UPSERT, rows([*range(10, 30), 10, 10]) + rows([10], 2)) == Receipt(23, 23)
+    update = EXECUTE % "UPDATE t SET n = :n WHERE id = :id"
+    assert await write(update, rows(range(15, 35))) == Receipt(20, 15, 5)
+    delete = "type: sql.delete, table: t, match: id"
+    assert await write(delete, rows(range(15, 35))) == Receipt(20, 15, 5)
+    assert await target.ids() == list(range(15))
+
+
+@only("postgres", "sqlite")
+async def test_a_discarded_insert_is_a_difference(target, write):
+    await discard(target, "INSERT", "NEW.id < 3")
+    for config in (UPSERT, INSERT, EXECUTE % OWN_INSERT, EXECUTE % f"{OWN_INSERT} RETURNING id"):
+        assert await write(config, rows(range(20))) == Receipt(20, 17), config
+    assert await write(UPSERT, rows([1, 50] * 10)) == Receipt(20, 10)
+    async with opened(target.settings) as client, refused("a trigger", ErrorClass.PERMANENT):
+        await step(client, "insert", {"id": 1}, table="t", returning="id")
+
+
+@only("postgres", "sqlite")
+async def test_a_skipped_update_inserts_nothing_and_differs_only_if_values_do(target, write):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id integer, n numeric(9, 2))")
+    await write(INSERT, rows(range(18)))
+    await discard(target, "UPDATE", "NEW.n = OLD.n OR NEW.id < 3")
+    assert await write(UPSERT, rows(range(20))) == Receipt(20, 20)
+    assert await write(UPSERT, rows(range(20), 2)) == Receipt(20, 17)
+    assert await write(UPSERT, rows([1, 20] * 10, 3)) == Receipt(20, 10)
+    assert await target.ids() == list(range(21))
+
+
+@only("postgres")
+async def test_a_rule_that_discards_updates(target, write):
+    await write(INSERT, rows(range(18)))
+    await target.run("CREATE RULE r AS ON UPDATE TO t WHERE OLD.id < 3 DO INSTEAD NOTHING")
+    assert await write(UPSERT, rows(range(20), 2)) == Receipt(20, 17)
+    assert await target.ids() == list(range(20))
+
+
+@only("postgres")
+async def test_partitions_leave_no_difference(target, write):
+    await target.run("CREATE TABLE child () INHERITS (t)")
+    await discard(target, "INSERT", "true", "INSERT INTO child SELECT NEW.*;")
+    assert await write(UPSERT, rows(range(20))) is None
+    assert await write(EXECUTE % OWN_INSERT, rows(range(20, 40))) is None
+    assert await target.ids() == list(range(40))
+    await target.run("DROP TABLE t CASCADE")
+    await target.run("CREATE TABLE t (id integer, n integer) PARTITION BY LIST (id)")
+    await target.run("CREATE TABLE child PARTITION OF t DEFAULT")
+    await target.run(
+        "CREATE TRIGGER s BEFORE UPDATE ON child FOR EACH ROW "
+        "EXECUTE FUNCTION suppress_redundant_updates_trigger()"
+    )
+    assert await write(INSERT, rows(range(20))) == Receipt(20, 20)
+    assert await write(UPSERT, rows(range(25))) == Receipt(25, 25)
+    assert await target.ids() == list(range(25))
+
+
+@only("postgres", "mariadb")
+async def test_padded_keys_and_midnights_with_an_offset_find_their_rows(target, write):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id char(9), n date)")
+    given = rows(map(str, range(20)), "2026-04-01T00:00:00+02:00")
+    for _ in range(2):
+        assert await write("type: sql.upsert, table: t, match: [id, n]", given) == Receipt(20, 20)
+    assert await target.run("SELECT count(*) FROM t WHERE n = '2026-04-01'") == [(20,)]
+
+
+@only("sqlite")
+async def test_an_upsert_through_a_view_inserts_each_row_once(target, write):
+    await target.run("DROP VIEW IF EXISTS v")
+    await target.run("CREATE VIEW v AS SELECT id, n FROM t")
+    for event, action in (
+        ("INSERT", "INSERT INTO t (id, n) VALUES (NEW.id, NEW.n)"),
+        ("UPDATE", "UPDATE t SET n = NEW.n WHERE id = OLD.id"),
+    ):
+        await target.run(f"CREATE TRIGGER v{event} INSTEAD OF {event} ON v BEGIN {action}; END")
+    upsert = "type: sql.upsert, table: v, match: id"
+    assert await write(upsert, rows(range(10)) + rows(range(10), 2)) is None
+    assert await target.run("SELECT count(*), min(n) FROM t") == [(10, 2)]
+
+
+@pytest.mark.parametrize("write", ["batched"], indirect=True)
+async def test_a_refused_row_is_not_counted_as_sent(write):
+    given = rows(range(9)) + rows([9], -1) + rows(range(10, 20))
+    for config in (INSERT, UPSERT, EXECUTE % OWN_INSERT):
+        assert await write(f"{config}, on_error: dead_letter", given, 1) == Receipt(19, 19)
+
+
+@only("sqlite")
+async def test_duplicates_that_the_table_ignores_are_skipped(target, write):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id integer UNIQUE ON CONFLICT IGNORE, n integer)")
+    assert await write(INSERT, rows([*range(15), *range(5)])) == Receipt(20, 15, 5)
