@@ -11,6 +11,7 @@ from types import ModuleType
 
 MOVED: dict[str, str] = {
     "component.formats": "formats",
+    "component.formats.streaming.flat_xml": "formats.xml.flat_xml",
     "component.codecs": "formats.codecs",
     "component.schemas": "formats.schemas",
     "component.json_schema": "formats.schemas.json_schema",

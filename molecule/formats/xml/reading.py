@@ -23,7 +23,7 @@ from molecule.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
-from molecule.formats.streaming.flat_xml import FlatRecords
+from molecule.formats.xml.flat_xml import FlatRecords
 from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import TEXT, XmlNames, import_etree
 from molecule.model.encoding.columns import Column
