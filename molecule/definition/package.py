@@ -6,7 +6,6 @@ version's ID is the SHA-256 of its package, so the same sources give the same ve
 file order.
 """
 
-import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
@@ -18,6 +17,7 @@ from molecule.component.contract import Table
 from molecule.component.imported_api import IMPORTED_CONNECTORS
 from molecule.component.registry import Registry
 from molecule.config import Limits
+from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import guard_steps, message_batches
@@ -63,7 +63,6 @@ from molecule.formats.schemas.json_schema import NAMED_SCHEMAS, Schema
 from molecule.formats.xml.schema import XmlSchema
 from molecule.formats.xml.stylesheet import Stylesheet
 from molecule.model.errors import DamagedData, Finding, InvalidInput, InvalidProcess
-from molecule.model.naming.ids import VersionId
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
 _FORMAT: Final = 1
@@ -120,12 +119,15 @@ def read(
     registry: Registry,
     limits: Limits = _LIMITS,
     deployed: Deployed | None = None,
+    *,
+    is_pinned: bool = False,
 ) -> ParsedRepository:
     """Parse every process in `processes/` without an environment.
 
-    `files` and `deployed` are the same as for `build`.
+    `files` and `deployed` are the same as for `build`. `is_pinned` says that the files are those of
+    a pinned package.
     """
-    builder = _Builder(files, "", registry, limits, deployed=deployed)
+    builder = _Builder(files, "", registry, limits, deployed=deployed, is_pinned=is_pinned)
     builder.load_shared_files()
     definitions = builder.definitions()
     return ParsedRepository(
@@ -186,13 +188,14 @@ def open_package(
         registry,
         limits,
         is_built=True,
+        is_pinned=package_marks.is_pinned(package),
     )
     builder.load_shared_files()
     definition = builder.process(content["file"])
     connections = builder.connect(definition.connections, environment) if definition else {}
     if definition is None or builder.findings:
         raise InvalidProcess(tuple(builder.findings))
-    version = version_of(package)
+    version = package_marks.version_of(package)
     return RunnableProcess(
         definition,
         version,
@@ -213,11 +216,6 @@ def open_package(
     )
 
 
-def version_of(package: bytes) -> VersionId:
-    """Return a version's ID, which is the SHA-256 of its package."""
-    return VersionId(hashlib.sha256(package).hexdigest())
-
-
 @dataclass(slots=True)
 class _Builder:
     """Parses a set of repository files in stages and collects their findings. Single use."""
@@ -231,6 +229,7 @@ class _Builder:
     that a later release gave to built-in functions.
     """
     deployed: Deployed | None = None
+    is_pinned: bool = False
     process_files: list[str] = field(init=False)
     """The processes to parse. Deployed ones are parsed only as part of a caller."""
     findings: list[Finding] = field(default_factory=list)
@@ -448,6 +447,7 @@ class _Builder:
             tables=self.named_tables,
             processes=self.process_index,
             files=self.files,
+            is_pinned=self.is_pinned,
         )
         self._reject_invalid_scripts(engine.called)
         self.findings.extend(parsed.findings)
@@ -573,7 +573,7 @@ class _Builder:
         guard_steps.check(definition, self._gates(definition), self.findings)
         return BuiltVersion(
             definition.name,
-            version_of(package),
+            package_marks.version_of(package),
             BuiltOptions.from_definition(
                 definition,
                 self._gates(definition),
@@ -582,6 +582,9 @@ class _Builder:
             package,
             trigger_on=switched_on and (trigger.consumes or trigger.listening is not None),
             components=(*types, IMPORTED_CONNECTORS) if self.imported.paths(types) else types,
+            differs_if_pinned=any(
+                each.value != each.default.release_0_5 for each in definition.omitted_settings
+            ),
         )
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:

@@ -17,7 +17,9 @@ from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
+from molecule.definition import package_marks
 from molecule.definition.imported import packaging
+from molecule.definition.process.language_versions import as_text
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
@@ -69,6 +71,8 @@ class Description:
     """The `schema`, `version` and `kind` of each named schema that it contains."""
     openapi: str = ""
     """The OpenAPI description of its `http.listen` trigger, as JSON."""
+    versioned_settings: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
+    """The `value`, `is_omitted` and `effect` of each versioned setting, by its name in messages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +117,9 @@ def of_package(
     """Describe a stored version. If this release cannot parse it, only its files are listed."""
     content = packages.contents(package)
     name, sources = ProcessName(content["process"]), dict(sorted(content["files"].items()))
-    read = packages.read(_encode_files(sources), registry, limits)
+    read = packages.read(
+        _encode_files(sources), registry, limits, is_pinned=package_marks.is_pinned(package)
+    )
     definition = read.definitions.get(name)
     if definition is None:
         return Description(name, sources)
@@ -185,7 +191,24 @@ def _describe(
             for one in definition.schemas
         ),
         openapi=_openapi(definition) if with_openapi and trigger == "http.listen" else "",
+        versioned_settings=dict(_versioned_settings(definition, roots)),
     )
+
+
+def _versioned_settings(
+    definition: ProcessDefinition, roots: Mapping[str, YamlNode]
+) -> Iterator[tuple[str, Mapping[str, object]]]:
+    for setting in definition.versioned_settings:
+        process = roots[setting.file].items["process"].text
+        owner = setting.subject + ("" if process == definition.name else f" of {process}")
+        yield (
+            f"{owner}: `{setting.default.path}`",
+            {
+                "value": as_text(setting.value),
+                "is_omitted": setting.is_omitted,
+                "effect": setting.default.effect,
+            },
+        )
 
 
 def _openapi(definition: ProcessDefinition) -> str:

@@ -15,6 +15,7 @@ import orjson
 from molecule.component.registry import Registry, discover
 from molecule.config import Limits
 from molecule.definition import package as packages
+from molecule.definition import package_marks
 from molecule.definition.authoring.lint import lint
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
@@ -32,7 +33,7 @@ def find_problems(
     """Return the reasons why one version fails the `checks`: `tests`, `lint` or `owner`."""
     content = packages.contents(package)
     files = {path: text.encode() for path, text in content["files"].items()}
-    repository = packages.read(files, registry, limits)
+    repository = packages.read(files, registry, limits, is_pinned=package_marks.is_pinned(package))
     if repository.findings:
         return [str(finding) for finding in repository.findings]
     definition = next(

@@ -40,6 +40,15 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.authoring.language_upgrade:upgrade",
+        "upgrade",
+        (
+            "Rewrite process files to the latest language version.\n\n"
+            "Behavior and comments stay the same: each default that the new version changes is "
+            "written into the file and listed. If a file has errors, no file is changed."
+        ),
+    ),
+    (
         "molecule.cli.authoring.graph:graph",
         "graph",
         (

@@ -16,11 +16,14 @@ from typing import Final
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState, Version
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRST_RELEASE: Final = 5
 """The rules version of 0.1.0, which every released version supports."""
+
+LANGUAGE_DEFAULTS: Final = 10
+"""The rules version from which a file's language version alone selects its defaults."""
 
 FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 """The commands that may enter the log before their rules version is active, to activate it."""
@@ -195,6 +198,12 @@ def rules_to_claim(state: ClusterState) -> int:
     a finalizing command.
     """
     return max(state.rules_version, FIRST_RELEASE) if state.epoch else RULES_VERSION
+
+
+def was_stored_by_release_0_5(state: ClusterState, version: Version) -> bool:
+    """Return whether the rules of release 0.5.0 were active when a version was first stored."""
+    reached = (rules for rules, each in state.upgrades.items() if each.at_ms <= version.put_at_ms)
+    return max(reached, default=0) == LANGUAGE_DEFAULTS - 1
 
 
 def clear_newer_fields(command: wire.Command, *, rules: int) -> None:

@@ -39,6 +39,12 @@ class Default:
     applies: Callable[[YamlNode], bool] = lambda _: True
     """Whether the setting is valid and matters, given the owner's YAML."""
 
+    @property
+    def keys(self) -> tuple[str, ...]:
+        """The keys that lead to the setting from its step or trigger, or from the process."""
+        keys = tuple(self.path.split("."))
+        return ("options", *keys) if self.owner == "options" else keys
+
     def value_in(self, version: int) -> Value:
         """Return the default in a language version."""
         return (self.version_1, self.version_2)[version - 1]
@@ -75,8 +81,8 @@ def declared_version(root: YamlNode) -> int | None:
 
 
 @dataclass(frozen=True, slots=True)
-class OmittedSetting:
-    """A setting that a file leaves to the table of defaults."""
+class VersionedSetting:
+    """The value that a process has for a row of the table of defaults."""
 
     default: Default
     value: Value
@@ -85,17 +91,23 @@ class OmittedSetting:
     """The line and column of the step or trigger. For an option, those of the whole process."""
     subject: str
     """`step ID`, `trigger` or `options`."""
+    is_omitted: bool
+
+    @property
+    def yaml(self) -> str:
+        """The setting and its value, as messages show them."""
+        return f"{self.default.path}: {as_text(self.value)}"
 
 
 @dataclass(frozen=True, slots=True)
 class FileDefaults:
-    """Fills in the defaults of one process file, and records them in `omitted`."""
+    """Fills in the defaults of one process file, and records the values in `settings`."""
 
     file: str
     version: int
     is_pinned: bool = False
     """Whether the file is part of a process version that keeps the defaults of release 0.5.0."""
-    omitted: list[OmittedSetting] = field(default_factory=list)
+    settings: list[VersionedSetting] = field(default_factory=list)
 
     def for_called(self, file: str, root: YamlNode) -> "FileDefaults":
         """Return the defaults of a called process, which has a language version of its own."""
@@ -103,19 +115,24 @@ class FileDefaults:
 
     def fill(self, node: YamlNode, owner: Owner, type_: str, fields: Collection[str]) -> YamlNode:
         """Return a step or trigger with its defaults. For `options`, `node` is the process."""
-        prefix = ("options",) if owner == "options" else ()
-        written = node
+        filled = node
         for row in defaults_of(owner, type_, fields):
+            if not row.applies(node):
+                continue
             is_pinned = self.is_pinned and self.version == 1
             value = row.release_0_5 if is_pinned else row.value_in(self.version)
-            filled = _with_value(node, (*prefix, *row.path.split(".")), value)
-            if filled is None or not row.applies(written):
-                continue
-            node = filled
-            subject = f"step {node.items['id'].text}" if "id" in node.items else owner
-            position = (node.line, node.column)
-            self.omitted.append(OmittedSetting(row, value, self.file, position, subject))
-        return node
+            with_default = _with_value(filled, row.keys, value)
+            setting = VersionedSetting(
+                row,
+                value if with_default else _written_value(filled, row.keys),
+                self.file,
+                (node.line, node.column),
+                f"step {node.items['id'].text}" if "id" in node.items else owner,
+                is_omitted=with_default is not None,
+            )
+            self.settings.append(setting)
+            filled = with_default or filled
+        return filled
 
 
 def as_text(value: Value) -> str:
@@ -138,3 +155,9 @@ def _with_value(node: YamlNode, path: Sequence[str], value: Value) -> YamlNode |
     if child is None:
         return None
     return replace(node, items=node.items | {name: child}, keys={name: position} | node.keys)
+
+
+def _written_value(node: YamlNode, path: Sequence[str]) -> Value:
+    for name in path:
+        node = node.items.get(name, node)
+    return node.value if isinstance(node.value, str | int) else str(node.plain())

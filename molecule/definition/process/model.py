@@ -15,7 +15,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
-from molecule.definition.process.language_versions import OmittedSetting
+from molecule.definition.process.language_versions import VersionedSetting
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.deadline import Deadline
@@ -412,8 +412,13 @@ class ProcessDefinition:
     """False if no `try` in the process has `retries`."""
     rereads: RereadPlan = field(default_factory=RereadPlan)
     flow: RecordFlow = field(default_factory=RecordFlow)
-    omitted_settings: tuple[OmittedSetting, ...] = ()
-    """The settings that the language version decided, including those of called processes."""
+    versioned_settings: tuple[VersionedSetting, ...] = ()
+    """The settings whose defaults depend on the language version, also in called processes."""
+
+    @property
+    def omitted_settings(self) -> tuple[VersionedSetting, ...]:
+        """The versioned settings that the files leave at their defaults."""
+        return tuple(setting for setting in self.versioned_settings if setting.is_omitted)
 
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""

@@ -176,7 +176,7 @@ class _ProcessParser:
             reads_environment="environment" in self.reader.engine.read,
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
             schemas=tuple(self.reader.schemas.values()),
-            omitted_settings=tuple(dict.fromkeys(self.steps.defaults.omitted)),
+            versioned_settings=tuple(dict.fromkeys(self.steps.defaults.settings)),
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
             state=variables.read(

@@ -153,6 +153,8 @@ class BuiltVersion:
     trigger_on: bool
     components: tuple[str, ...] = ()
     """The types of the process's trigger and steps, sorted."""
+    differs_if_pinned: bool = False
+    """Whether the process relies on a default that was different in release 0.5.0."""
 
 
 @dataclass(frozen=True, slots=True)

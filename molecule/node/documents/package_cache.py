@@ -7,11 +7,14 @@ from typing import Final
 
 import structlog
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import credential_views
 from molecule.config import Limits
+from molecule.definition import package_marks
 from molecule.model.design_tasks import LIVE_TASKS
 from molecule.model.errors import DamagedData, MoleculeError, NotFound
+from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import peer_pb2 as p
@@ -68,7 +71,14 @@ class StoredPackages:
         row = await self._store.payload(owner, slot)
         if row is None:
             raise NotFound(f"{owner} has not been replicated to this node yet")
-        return await self._payloads.read_row(row)
+        content = await self._payloads.read_row(row)
+        return package_marks.pin(content) if self._is_pinned(owner) else content
+
+    def _is_pinned(self, owner: str) -> bool:
+        process, _, id_ = owner.removeprefix("version/").partition("/")
+        state = self._state()
+        version = state.versions.get((ProcessName(process), VersionId(id_)))
+        return version is not None and feature_gates.was_stored_by_release_0_5(state, version)
 
     def environment_digest(self, name: str) -> str:
         """Return the digest of the environment's current settings, or '' if it is unknown."""

@@ -109,9 +109,11 @@ class SourceQueries:
     async def environment(self, name: str, query: Mapping[str, str]) -> JsonObject:
         """Export the files of everything that is active in an environment.
 
-        Applying the exported files changes nothing. Raises `Conflict` if active versions contain
-        different contents for the same file, because one folder cannot hold both. With `newest`,
-        the newest content is exported instead, and `differing` lists those files.
+        Applying the exported files changes nothing, except for the defaults of pinned versions.
+
+        Raises `Conflict` if active versions contain different contents for the same file, because
+        one folder cannot hold both. With `newest`, the newest content is exported instead, and
+        `differing` lists those files.
         """
         state = self._state()
         if name not in state.environments:

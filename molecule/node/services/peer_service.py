@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.config import Limits
+from molecule.definition import package_marks
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,
@@ -192,7 +193,12 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             content = await self._access.read_credentials(self._caller(), request)
             return p.PackageReply(content=content)
         await self._access.require_package(self._caller(), request.owner, request.slot)
-        return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
+        content = await self._handlers.package(request.owner, request.slot)
+        # A node of release 0.5.0 would take the mark for a part of the version's ID.
+        return p.PackageReply(
+            content=package_marks.unpin(content),
+            has_language_defaults=not package_marks.is_pinned(content),
+        )
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
         """Return the progress of the executions that one trigger event created.
@@ -360,6 +366,8 @@ class PeerClients:
         within_s = self._limits.document_get_ms_max / 1000
         with errors.translate_errors():
             reply = await self._stub(node).Package(request, timeout=within_s)
+        if request.slot == "package" and not reply.has_language_defaults:
+            return package_marks.pin(reply.content)
         return bytes(reply.content)
 
     async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:

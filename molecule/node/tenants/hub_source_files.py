@@ -7,14 +7,19 @@ of the same connection or table.
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
+from typing import Final
 
 import orjson
 
+from molecule.definition import package_marks
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.wire.v1 import worker_pb2 as w
 
 Versions = Sequence[Mapping[str, str]]
 """For each folder, the version that each of its processes must have."""
+
+_PINNED: Final = "pinned/"
+"""Precedes the ID of a pinned version, in the path of an empty file outside the folders."""
 
 
 @dataclass(slots=True)
@@ -32,7 +37,10 @@ def pack(
     Folder 0 has the connections of the notification routes, which are part of the settings.
     """
     folders = [_Folder(_by_name(route_files))]
+    pins = {}
     for version, package in packages:
+        if package_marks.is_pinned(package):
+            pins[_PINNED + version] = ""
         content = orjson.loads(package)
         files = _by_name(content["files"])
         folder = next((each for each in folders if _agree(each.files, files)), None)
@@ -45,7 +53,7 @@ def pack(
         for number, folder in enumerate(folders)
         for path, text in folder.files.values()
     }
-    return [folder.versions for folder in folders], texts
+    return [folder.versions for folder in folders], texts | pins
 
 
 def _by_name(files: Mapping[str, str]) -> dict[tuple[str, str], tuple[str, str]]:
@@ -66,8 +74,12 @@ async def build(
     environment: str,
     files: Mapping[str, bytes],
     folders: Versions,
+    *,
+    may_mark: bool,
 ) -> w.WorkerReply:
     """Build each folder with the environment file, and return the expected versions as one build.
+
+    `may_mark` says that every node of the site understands the marks of packages.
 
     Raises `InvalidProcess` if a folder is invalid or does not yield the expected versions.
     """
@@ -84,10 +96,20 @@ async def build(
         )
         built = {version.process: version for version in reply.versions}
         for process, version in expected.items():
+            if may_mark and process in built:
+                _mark_as_at_hub(built[process], version, files)
             if process not in built or built[process].version != version:
                 what = f"the files of {process} do not build version {version[:12]} at this site"
-                hint = "upgrade the site to the hub's release"
+                hint = "upgrade the site to the hub's release, and finalize the upgrade"
                 raise InvalidProcess((Finding("processes", 1, 1, "", what, hint),))
             combined.versions.append(built[process])
         combined.environment_settings = combined.environment_settings or reply.environment_settings
     return combined
+
+
+def _mark_as_at_hub(built: w.BuiltVersion, version: str, files: Mapping[str, bytes]) -> None:
+    if _PINNED + version in files:
+        built.package = package_marks.pin(built.package)
+    elif built.version != version:
+        built.package = package_marks.reissue(built.package)
+        built.version = package_marks.version_of(built.package)

@@ -1217,15 +1217,19 @@ class PackageReply(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     CONTENT_FIELD_NUMBER: _builtins.int
+    HAS_LANGUAGE_DEFAULTS_FIELD_NUMBER: _builtins.int
     content: _builtins.bytes
+    has_language_defaults: _builtins.bool
+    """False: the package has the defaults of release 0.5.0, as every package has on a voter of it."""
     def __init__(
         self,
         *,
         content: _builtins.bytes = ...,
+        has_language_defaults: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content", "has_language_defaults", b"has_language_defaults"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -2712,10 +2712,13 @@ class BuiltVersion(_message.Message):
     PACKAGE_FIELD_NUMBER: _builtins.int
     TRIGGER_ON_FIELD_NUMBER: _builtins.int
     COMPONENTS_FIELD_NUMBER: _builtins.int
+    DIFFERS_IF_PINNED_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
     trigger_on: _builtins.bool
+    differs_if_pinned: _builtins.bool
+    """It relies on a default that was different in release 0.5.0."""
     @_builtins.property
     def options(self) -> _commands_pb2.VersionOptions: ...
     @_builtins.property
@@ -2731,10 +2734,11 @@ class BuiltVersion(_message.Message):
         package: _builtins.bytes = ...,
         trigger_on: _builtins.bool = ...,
         components: _abc.Iterable[_builtins.str] | None = ...,
+        differs_if_pinned: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "options", b"options", "package", b"package", "process", b"process", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "differs_if_pinned", b"differs_if_pinned", "options", b"options", "package", b"package", "process", b"process", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

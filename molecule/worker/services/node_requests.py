@@ -167,6 +167,7 @@ def _build_reply(built: BuildResult) -> w.WorkerReply:
                 package=version.package,
                 trigger_on=version.trigger_on,
                 components=version.components,
+                differs_if_pinned=version.differs_if_pinned,
             )
             for version in built.versions
         ],

@@ -6,6 +6,7 @@ plan rejects the same input.
 
 import hashlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from molecule.access import policy
@@ -21,6 +22,7 @@ from molecule.node.access import site_attachment_records, visibility
 from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions.deployments import (
     affected_processes,
+    changed_defaults,
     drift,
     missing_credentials,
     setting_changes,
@@ -100,7 +102,12 @@ class ApplyPlanner:
         """
         site_attachment_records.require_unmanaged(self._state(), actor, environment)
         reply = await self._deployer.build(
-            environment, files, settings_only=settings_only, prune=prune, single=single
+            environment,
+            files,
+            settings_only=settings_only,
+            prune=prune,
+            single=single,
+            may_change=partial(policy.allows, actor, PLAN_APPLY.permission),
         )
         await self._deployer.check_outbound(actor, environment, reply)
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
@@ -172,6 +179,7 @@ class ApplyPlanner:
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune)
             + impact.warnings
+            + await changed_defaults.for_build(state, self._sources, environment, reply)
             + await site_send_warnings.for_build(state, self._sources, environment, reply)
             + (await self._site_warnings(actor, environment, reply) if self._site_warnings else [])
             + (

@@ -6,6 +6,7 @@ reported together. `deploy_batches.py` handles deployments that are too large fo
 
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import orjson
@@ -38,6 +39,7 @@ from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.access import apply_checks, site_attachment_records
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
+    changed_defaults,
     deploy_batches,
     drift,
     needed_connections,
@@ -141,6 +143,10 @@ class Deployer:
             prune=prune,
             single=single,
             folders=folders,
+            may_change=partial(policy.allows, actor, APPLY.permission),
+        )
+        defaults = await changed_defaults.for_build(
+            self._state(), self._sources, environment, reply
         )
         bindings = await self.check_outbound(actor, environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
@@ -221,6 +227,7 @@ class Deployer:
             "rolls_out": rolls_out,
             "drift": replaced,
             "warnings": self.warnings(environment, reply, prune=prune)
+            + defaults
             + await site_send_warnings.for_build(self._state(), self._sources, environment, reply)
             + [drift.describe_replaced(environment, entry) for entry in replaced],
         }
@@ -258,6 +265,7 @@ class Deployer:
         prune: bool = False,
         single: SingleProcess | None = None,
         folders: hub_source_files.Versions | None = None,
+        may_change: Callable[[Resource], bool] = lambda _: True,
     ) -> w.WorkerReply:
         """Have a worker build and validate the files, without proposing anything.
 
@@ -278,8 +286,14 @@ class Deployer:
             reply = await self._build_folder(
                 w.BuildPackage(environment=environment, files=dict(files), deployed=deployed)
             )
+            await changed_defaults.reissue_pinned(
+                self._state(), self._sources, environment, reply, may_change
+            )
         else:
-            reply = await hub_source_files.build(self._build_folder, environment, files, folders)
+            may_mark = self._state().rules_version >= feature_gates.LANGUAGE_DEFAULTS
+            reply = await hub_source_files.build(
+                self._build_folder, environment, files, folders, may_mark=may_mark
+            )
         reply.environment_settings = stored_connections.carry_over(
             await self._sources.settings(environment),
             reply.environment_settings,

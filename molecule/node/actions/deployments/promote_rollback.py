@@ -31,6 +31,7 @@ from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.access import site_attachment_records, version_permissions
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
+    changed_defaults,
     missing_credentials,
     required_software,
     site_send_warnings,
@@ -195,7 +196,10 @@ class VersionActions:
         fit: JsonObject = description["fit"]
         if fit["findings"]:
             raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
-        return {**fit, "destinations": description["destinations"]}
+        defaults = await changed_defaults.for_version(
+            state, self._sources, environment, activation.version.process, package
+        )
+        return {**fit, "destinations": description["destinations"], "changed_defaults": defaults}
 
     async def _activate(
         self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
@@ -254,6 +258,7 @@ class VersionActions:
         version = activation.version
         via_hub = [version.process] if version.listener and version.listener.via_hub else []
         return [
+            *fit["changed_defaults"],
             *site_send_warnings.for_listeners(
                 self._state(), self._site, activation.environment, via_hub
             ),
