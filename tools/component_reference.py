@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from molecule.component import registry
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import ConnectorSpec, Field, FieldKind, Spec
+from molecule.definition.process import language_versions
 from molecule.model.effect import Effect
 from tools.markdown_format import code_list, default_value, slug, table
 
@@ -226,7 +227,13 @@ def _fields(component: Component) -> list[FieldDoc]:
     if isinstance(spec, Spec):
         for name, field in spec.path_fields.items():
             fields[f"{spec.named_paths}.NAME.{name}"] = field
-    return [describe_field(name, field) for name, field in fields.items()]
+    docs = {name: describe_field(name, field) for name, field in fields.items()}
+    for path, row in language_versions.of_component(component).items():
+        if path in docs:
+            old, new = map(language_versions.as_text, (row.version_1, row.version_2))
+            default = f"`{new}`, or `{old}` in [version 1](language.md#language-versions)"
+            docs[path] = docs[path]._replace(default=default)
+    return list(docs.values())
 
 
 def _facts(component: Component, spec: Spec) -> list[str]:

@@ -1,6 +1,6 @@
 /** The draft that the pictures of the designer and the mapper show. */
 
-const PROCESS = `molecule: 1
+const PROCESS = `molecule: 2
 process: invoice-order
 description: Turn a shop order into an invoice.
 owner: shop@example.com

@@ -11,7 +11,7 @@ echo "== Starting a cluster with a pending execution and backing it up"
 $molecule up --nodes 1
 mkdir -p mine/processes mine/environments
 cat > mine/processes/greet.yaml <<'END'
-molecule: 1
+molecule: 2
 process: greet
 owner: drill@example.com
 trigger: {type: manual}

@@ -15,7 +15,7 @@ from typing import Any
 import yaml
 
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.definition import package
+from molecule.definition import package, package_marks
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import Environment, ParsedRepository
 from molecule.definition.resources.environment_export import PortableDumper
@@ -40,7 +40,8 @@ def build(task: TaskInput) -> dict[str, Any]:
     process = execution["process"]
     sources: Mapping[str, str] = package.contents(task.files["package"])["files"]
     files = {path: text.encode() for path, text in sources.items()}
-    repository = package.read(files, task.registry, task.limits)
+    is_pinned = package_marks.is_pinned(task.files["package"])
+    repository = package.read(files, task.registry, task.limits, is_pinned=is_pinned)
     steps = case_files.steps_by_name(repository.definitions[process])
     values = {
         name: value

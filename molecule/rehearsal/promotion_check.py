@@ -33,7 +33,8 @@ def find_problems(
     """Return the reasons why one version fails the `checks`: `tests`, `lint` or `owner`."""
     content = packages.contents(package)
     files = {path: text.encode() for path, text in content["files"].items()}
-    repository = packages.read(files, registry, limits, is_pinned=package_marks.is_pinned(package))
+    is_pinned = package_marks.is_pinned(package)
+    repository = packages.read(files, registry, limits, is_pinned=is_pinned)
     if repository.findings:
         return [str(finding) for finding in repository.findings]
     definition = next(
@@ -51,7 +52,7 @@ def find_problems(
         result = lint(files, registry, limits)
         problems += (f"lint: {finding}" for finding in (*result.faults, *result.warnings))
     if "tests" in checks:
-        report = asyncio.run(suite.run(own_tests | files, registry, limits))
+        report = asyncio.run(suite.run(own_tests | files, registry, limits, is_pinned=is_pinned))
         problems += (f"tests: {problem}" for problem in _test_problems(report, definition.name))
     return problems
 

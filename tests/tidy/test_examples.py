@@ -36,7 +36,7 @@ def example(page: str, pattern: str) -> str:
 
 
 def test_the_process_of_the_first_page_is_accepted() -> None:
-    process = example("docs/processes.md", r"```yaml\n(molecule: 1\n.*?)```")
+    process = example("docs/processes.md", r"```yaml\n(molecule: 2\n.*?)```")
     files = {"processes/keep.yaml": process, "environments/dev.yaml": ENVIRONMENT, **CONNECTIONS}
     assert findings(files) == ()
 
@@ -46,9 +46,9 @@ def processes_in(page: str) -> Iterator[str]:
     for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL):
         parsed = yaml.safe_load(block)
         if isinstance(parsed, dict) and parsed.get("steps") and "process" in parsed:
-            yield block if "molecule" in parsed else f"molecule: 1\n{block}"
+            yield block if "molecule" in parsed else f"molecule: 2\n{block}"
         elif isinstance(parsed, list) and isinstance(parsed[0], dict) and "type" in parsed[0]:
-            yield f"molecule: 1\nprocess: shown\ntrigger: {{type: manual}}\nsteps:\n{block}"
+            yield f"molecule: 2\nprocess: shown\ntrigger: {{type: manual}}\nsteps:\n{block}"
 
 
 def files_for(page: str) -> dict[str, str]:

@@ -33,7 +33,7 @@ END
 mkdir -p check/processes check/environments
 echo 'environment: dev' > check/environments/dev.yaml
 cat > check/processes/add.yaml <<'END'
-molecule: 1
+molecule: 2
 process: add
 owner: you@example.com
 trigger: {type: manual}

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: announce-order
 description: Notify all departments affected by an order, in parallel.
 owner: shop@example.com

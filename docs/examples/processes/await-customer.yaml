@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: await-customer
 description: Wait for the customer to accept or decline an offer. The first signal wins.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: await-payment
 description: Poll the bank for up to an hour until a transfer is settled.
 owner: finance@example.com

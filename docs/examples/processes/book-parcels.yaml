@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: book-parcels
 description: Book a day's parcels and list the rejected ones for review.
 owner: shop@example.com

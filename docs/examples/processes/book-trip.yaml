@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: book-trip
 description: Book a flight and a hotel, and cancel the flight if no room is available.
 owner: travel@example.com

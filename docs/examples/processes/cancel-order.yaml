@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: cancel-order
 description: Cancel an order only while it is still open.
 owner: shop@example.com

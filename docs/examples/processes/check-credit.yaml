@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: check-credit
 description: Request a credit check with a callback URL, and wait up to two days for the result.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: check-scan
 description: Store a large text in a file during a manual review, then read it back.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: confirm-order
 description: Store each order from a wholesaler's SFTP server and upload a confirmation file.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: convert-price
 description: Convert prices to euros, caching exchange rates in the worker.
 owner: shop@example.com

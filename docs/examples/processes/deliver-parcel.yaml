@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: deliver-parcel
 description: Start one execution per queued parcel, in order per customer.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: dispatch-tasks
 description: Start a separate execution for each task, without waiting for it.
 owner: people@example.com

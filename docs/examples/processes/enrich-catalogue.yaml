@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: enrich-catalogue
 description: Fetch sales figures for a large catalogue, using all nodes.
 owner: sales@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: export-sales
 description: Export each country's sales to a bucket as Parquet every night.
 owner: shop@example.com

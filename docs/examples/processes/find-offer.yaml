@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: find-offer
 description: Request prices from all suppliers in parallel and pick the lowest, ignoring failures.
 owner: shop@example.com

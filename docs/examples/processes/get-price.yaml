@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: get-price
 description: Return an article's price to an HTTP caller.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: get-stock
 description: Proxy stock queries to a slow and unreliable service.
 owner: shop@example.com

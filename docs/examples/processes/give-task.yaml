@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: give-task
 description: Create a task at the service desk.
 owner: people@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: greet-colleague
 description: Create a new employee's account, then send the welcome email.
 owner: people@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: import-customers
 description: Clean and store the customers in a file. Invalid records become dead letters.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: keep-openings
 description: Store each gate-opening event once, even if the broker redelivers it.
 owner: shop@example.com

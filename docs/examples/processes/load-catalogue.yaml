@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: load-catalogue
 description: Stream a supplier's multi-gigabyte CSV catalogue into the articles table.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: load-prices
 description: Load a supplier's Excel price list into the prices table every morning.
 owner: shop@example.com

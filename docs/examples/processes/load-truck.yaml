@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: load-truck
 description: Load up to 40 queued large parcels onto a truck twice a day.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: mail-stock
 description: Email the buyers a file of low-stock articles every Monday.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: match-payments
 description: Find the unpaid invoices in a list of invoices and payments.
 owner: finance@example.com

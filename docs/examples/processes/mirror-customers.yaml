@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: mirror-customers
 description: Send added, changed and removed customers to the service desk every night.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: notify-partner
 description: Send a partner a signed notification that an article changed.
 owner: shop@example.com

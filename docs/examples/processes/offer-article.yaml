@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: offer-article
 description: Fetch stock and price in parallel and merge them into an offer.
 owner: shop@example.com

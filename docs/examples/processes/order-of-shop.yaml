@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: order-of-shop
 description: Convert a shop basket into an order.
 owner: shop@example.com

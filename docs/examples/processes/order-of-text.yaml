@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: order-of-text
 description: Parse an order from lines such as "7;A1;2", one per article.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pack-order
 description: Apply an order's requested packing options at its country's warehouse.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: page-on-call
 description: Page the on-call team over two channels, and continue when one succeeds.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pass-on-customers
 description: Forward each row of the customer change table to the service desk.
 owner: shop@example.com

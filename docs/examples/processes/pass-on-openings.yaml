@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pass-on-openings
 description: Bridge gate-opening events from MQTT to another broker.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pass-on-orders
 description: Forward orders from the shop's broker to the warehouse's, in order per customer.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pay-invoice
 description: Pay each invoice exactly once and record the outcome.
 owner: finance@example.com

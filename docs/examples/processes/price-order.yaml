@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: price-order
 description: Price each order line, then reassemble the order.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: queue-parcels
 description: Put packed parcels into queues for other processes to deliver.
 owner: shop@example.com

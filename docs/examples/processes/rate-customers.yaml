@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: rate-customers
 description: Fetch credit scores through a rate limit and a circuit breaker.
 owner: finance@example.com

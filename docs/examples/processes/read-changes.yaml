@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: read-changes
 description: Forward each change since the last run once.
 owner: shop@example.com

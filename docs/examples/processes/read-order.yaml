@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: read-order
 description: Normalize orders from several input formats.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: receive-notification
 description: Receive requests from notify-partner, accepting only recent ones signed with the shared key.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: release-payment
 description: Require approval for large payments, and reject them after two days without a decision.
 owner: finance@example.com

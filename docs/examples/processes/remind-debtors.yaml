@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: remind-debtors
 description: Remind debtors every morning, and log a message if there are none.
 owner: finance@example.com

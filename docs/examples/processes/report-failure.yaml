@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: report-failure
 description: Report each failed order and its error to the service desk.
 owner: shop@example.com

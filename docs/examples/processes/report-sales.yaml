@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: report-sales
 description: Write each country's sales to a file every night.
 owner: shop@example.com

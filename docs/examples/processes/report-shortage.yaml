@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: report-shortage
 description: Notify the buyers about articles that are running out.
 owner: shop@example.com

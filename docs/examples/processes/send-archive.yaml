@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-archive
 description: Wrap a text in the partner's envelope, compressed, base64-encoded and hashed.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-changes
 description: Send only new or changed articles to the service desk.
 owner: shop@example.com

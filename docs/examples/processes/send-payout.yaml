@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-payout
 description: Send the bank a signed payout with an encrypted account number.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-together
 description: Collect an order's parts, and ship them together when all are packed or after two days.
 owner: shop@example.com

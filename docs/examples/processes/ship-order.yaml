@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: ship-order
 description: Choose a carrier for each parcel and book it.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: sum-scans
 description: Count a month's scans per article in a file of any size.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-mailed-prices
 description: Store the price lists that suppliers email, and reply if the attachment is missing.
 owner: shop@example.com

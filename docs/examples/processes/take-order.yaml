@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-order
 description: Accept an order over HTTP and store it once, even if the shop resends it.
 owner: shop@example.com

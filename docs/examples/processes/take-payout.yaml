@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-payout
 description: Receive payouts from send-payout, rejecting any not signed with the shared key.
 owner: bank@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: shop-orders
 owner: you@example.com
 trigger: {type: http.listen, method: POST, path: /orders, dedup: id}

@@ -40,6 +40,12 @@ class FieldSchema(Shape):
     former_name: str | None = Field(
         None, alias="x-former-name", description="An earlier name that files may still use."
     )
+    defaults: dict[str, Any] | None = Field(
+        None,
+        alias="x-defaults",
+        description="The default in each language version, if they differ. `default` is that of "
+        "the latest version.",
+    )
     of_response: bool | None = Field(
         None, alias="x-of-response", description="The expression reads a response, not the input."
     )

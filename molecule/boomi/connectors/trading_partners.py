@@ -58,7 +58,7 @@ def translate(options: Element, values: Values, *, is_start: bool) -> Result:
     send["content_type"] = "application/edi-x12" if standard == "x12" else "application/edifact"
     send |= {"subject": literal(subject)} if subject else {}
     content = yaml_layout.dump(
-        {"molecule": 1, "process": transport, "trigger": {"type": "manual"}, "steps": [send]}
+        {"molecule": 2, "process": transport, "trigger": {"type": "manual"}, "steps": [send]}
     )
     is_taken = transport in translation.names.values()
     if is_taken or translation.files.setdefault(f"processes/{transport}.yaml", content) != content:

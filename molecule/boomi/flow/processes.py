@@ -115,7 +115,7 @@ class ProcessTranslator:
         error_shapes.propagate_errors(steps, in_try=in_try)
         step_lists.assign_ids(steps)
         process: dict[str, Any] = {
-            "molecule": 1,
+            "molecule": 2,
             "process": name,
             "description": f"Imported from the Boomi process {self._component.name}.",
             "trigger": trigger,

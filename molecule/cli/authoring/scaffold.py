@@ -27,7 +27,7 @@ _TRIGGERS: Final[dict[TriggerType, str]] = {
     "called": " {type: called, input: {type: object, required: [name]}}",
 }
 _PROCESS: Final = """\
-molecule: 1
+molecule: 2
 process: CALLED
 description: Greets each person by name. Replace this with what your process does.
 owner: you@example.com

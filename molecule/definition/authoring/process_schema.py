@@ -334,6 +334,12 @@ def own_fields_schema(component: Component) -> Schema:
         }
         required.append("connection")
     fields |= _field_schemas(spec.fields)
+    for path, row in language_versions.of_component(component).items():
+        if path in fields:
+            fields[path] |= {
+                "default": row.value_in(language_versions.LATEST),
+                "x-defaults": {str(one): row.value_in(one) for one in language_versions.RELEASES},
+            }
     if isinstance(spec, Spec) and component.kind != "trigger":
         fields |= _path_schemas(spec)
         required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Final, Literal
 
+from molecule.component.registry import Component
 from molecule.definition.syntax.safe_yaml import YamlNode
 
 RELEASES: Final = {1: "0.1.0", 2: "0.6.0"}
@@ -70,6 +71,13 @@ def defaults_of(owner: Owner, type_: str, fields: Collection[str]) -> Iterator[D
         is_declared = row.owner == owner and row.path.partition(".")[0] in fields
         if is_declared and any(fnmatchcase(type_, pattern) for pattern in row.types):
             yield row
+
+
+def of_component(component: Component) -> dict[str, Default]:
+    """Return the rows for the fields that a component declares, by path."""
+    owner: Owner = "trigger" if component.kind == "trigger" else "step"
+    fields = () if component.kind == "connector" else component.spec.fields
+    return {row.path: row for row in defaults_of(owner, component.type, fields)}
 
 
 def declared_version(root: YamlNode) -> int | None:

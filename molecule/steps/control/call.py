@@ -42,7 +42,7 @@ from molecule.model.errors import InvalidConfig
             config="{type: call, process: price}",
             processes={
                 "price": """
-                    molecule: 1
+                    molecule: 2
                     process: price
                     trigger: {type: called, input: {type: object, required: [qty]}}
                     steps: [{id: total, type: map, to: {total: qty * 2}}]

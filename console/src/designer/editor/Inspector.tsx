@@ -158,6 +158,7 @@ export function Inspector(props: Props) {
           {!isPending && !isPlaceholder && (
             <StepForm
               {...{ kind, value, onChange, environment, problems }}
+              language={snapshot.process.data.molecule}
               placement={step && { step, store: editing.store }}
               next={step?.list.steps[step.index + 1]?.data}
             />

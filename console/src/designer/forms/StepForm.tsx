@@ -19,6 +19,7 @@ import { FileCount } from "./files/FileCount";
 import { appendProblem, fileForm, writesFiles } from "./files/fileSteps";
 import { FormField } from "./FormField";
 import styles from "./forms.module.css";
+import { withLanguageDefaults } from "./languageDefaults";
 import { followPath, useListenerFields } from "./listener/useListenerFields";
 import { refine } from "./refinements";
 import { ScheduleForm } from "./schedule/ScheduleForm";
@@ -39,6 +40,8 @@ export interface StepFormProps {
   next?: Record<string, unknown>;
   problems?: readonly FieldProblem[];
   placement?: Placement;
+  /** The file's language version, on which some defaults depend. */
+  language?: unknown;
 }
 
 function Fold({ title, count, hasProblem, children }: FoldProps) {
@@ -110,7 +113,7 @@ function FormSection({ section, ...form }: StepFormProps & { section: Section })
 
 function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
   const { kind, placement } = given;
-  const component = findComponent(catalog, kind, given.value);
+  const component = withLanguageDefaults(findComponent(catalog, kind, given.value), given.language);
   const form = {
     ...given,
     ...(component && fileForm(component, given)),

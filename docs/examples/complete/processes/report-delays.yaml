@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: report-delays
 description: >-
   Every night, turn the day's files into a report of delays by airline and a report of invalid rows. The files are moved only after

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-edi-order
 description: >-
   Process a partner's X12 850 orders. Orders above 10,000 need approval. Stock is reserved in one database and the order is stored in

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-payments
 owner: treasury
 description: Validate a payment file, then sign and encrypt it for the bank.

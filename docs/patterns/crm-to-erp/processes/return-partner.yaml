@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: return-partner
 description: Copies the number and the block of each changed business partner to its CRM account.
 owner: customers@example.com

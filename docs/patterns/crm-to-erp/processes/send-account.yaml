@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-account
 description: Creates or renames the ERP's business partner for each changed CRM account.
 owner: customers@example.com

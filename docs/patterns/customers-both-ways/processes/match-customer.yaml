@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: match-customer
 description: >-
   Synchronizes one customer between the database and the CRM. The key table `pairs` stores both IDs and the last synchronized values,

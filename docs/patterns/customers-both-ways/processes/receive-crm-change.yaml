@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: receive-crm-change
 description: >-
   Receives the CRM's signed webhook for a changed customer and queues the customer for synchronization. A customer created in the

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: watch-db-changes
 description: Queues each customer change recorded by the database, in order for each customer.
 owner: customers@example.com

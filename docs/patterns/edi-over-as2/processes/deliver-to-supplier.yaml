@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: deliver-to-supplier
 description: Delivers one interchange to the supplier.
 owner: buyer@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: place-order
 description: Sends an 850 order to the supplier.
 owner: buyer@example.com

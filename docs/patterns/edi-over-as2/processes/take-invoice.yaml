@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-invoice
 description: Stores the supplier's 810 invoices.
 owner: buyer@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-order
 description: Stores the buyer's 850 orders, and answers each with an 810 invoice.
 owner: supplier@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: record-admission
 description: Receives admissions over MLLP, and stores each patient and visit on a FHIR server.
 owner: interfaces@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: record-stock-change
 description: Runs at the store. Appends each stock level from the warehouse to the store's database.
 owner: store@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: record-totals
 description: Runs at the hub. Stores a batch's totals for one article, with the name of the site that sent them.
 owner: finance@example.com

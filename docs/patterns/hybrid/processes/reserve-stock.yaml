@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: reserve-stock
 description: Runs at the warehouse. Reserves stock once per idempotency key, for local callers and for callers at the hub.
 owner: warehouse@example.com

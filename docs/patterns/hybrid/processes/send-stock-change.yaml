@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-stock-change
 description: Runs at the warehouse. Sends each new stock level to the store, in order for each article.
 owner: warehouse@example.com

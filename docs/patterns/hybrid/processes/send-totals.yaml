@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: send-totals
 description: Runs at the warehouse. Closes a batch of reservations and sends only its totals per article to the hub.
 owner: finance@example.com

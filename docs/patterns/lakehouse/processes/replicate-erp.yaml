@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: replicate-erp
 description: Keep a copy of every PostgreSQL table in Delta Lake, without personal data.
 owner: data@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: replicate-shop
 description: Keep a copy of every MariaDB table in Iceberg, without personal data.
 owner: data@example.com

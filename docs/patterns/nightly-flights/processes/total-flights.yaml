@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: total-flights
 description: >-
   Totals the airports' flight files every night and writes the totals to the analysts' bucket as Parquet. The flights and the report

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: deliver-to-buyer
 description: Delivers one interchange to the buyer.
 owner: sales@example.com

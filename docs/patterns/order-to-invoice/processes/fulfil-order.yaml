@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: fulfil-order
 description: Enters an order in Tryton, and returns an 855 acknowledgement and an 810 invoice.
 owner: sales@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: receive-edi
 description: Validates and acknowledges the buyer's 850 orders, and starts one execution for each.
 owner: sales@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: quote-article
 description: Returns an article's price and stock level. Queries both databases in parallel and responds within 3 seconds.
 owner: shop@example.com

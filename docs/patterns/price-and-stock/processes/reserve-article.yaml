@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: reserve-article
 description: >-
   Reserves stock at the current price. The reservation is committed before the response is sent, and is made only once even if the

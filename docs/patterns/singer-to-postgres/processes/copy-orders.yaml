@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: copy-orders
 description: Copy the shop's new and changed orders into the warehouse.
 owner: data@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: take-payment
 description: Pays each order once, at a bank that neither deduplicates payments nor lets them be looked up.
 owner: finance@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: export-sales-table
 description: Write all sales to one Parquet file for the analysts.
 owner: data@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: load-store-sales
 description: Load the stores' nightly CSV file into the warehouse.
 owner: data@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: late-flights
 description: Store late departures in a table and notify the airline of each exactly once.
 owner: ops@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: probe
 description: Logs one line. The demo submits it to measure when the cluster accepts work again.
 owner: ops@example.com

@@ -66,7 +66,7 @@ def test_every_process_of_this_repository_fits() -> None:
             texts[path] = content
         for at, found in enumerate(re.findall(r"```yaml\n(.*?)```", content, re.DOTALL)):
             texts[f"{path} {at}"] = found
-    processes = {path: text for path, text in texts.items() if text.startswith("molecule: 1\n")}
+    processes = {path: text for path, text in texts.items() if text.startswith("molecule: ")}
     assert len(processes) >= 3
     for path, text in processes.items():
         # One page shows only the form, and the connector guide uses its own extension.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: api-to-database
 owner: you@example.com
 description: Copy the items of all pages of an API's list into a table every hour.

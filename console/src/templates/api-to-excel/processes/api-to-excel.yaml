@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: api-to-excel
 owner: you@example.com
 description: Write the items of all pages of an API's list to one Excel file.

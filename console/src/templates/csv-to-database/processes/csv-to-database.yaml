@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: csv-to-database
 owner: you@example.com
 description: Load the active customers of a CSV file every night, and list bad rows in an error file.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: customer-sync
 owner: you@example.com
 description: Copy each changed customer to another system.

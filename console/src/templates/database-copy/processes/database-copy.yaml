@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: database-copy
 owner: you@example.com
 description: Copy new and changed orders to another database every 15 minutes.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: database-to-api
 owner: you@example.com
 description: Send the stock levels to another system every night.

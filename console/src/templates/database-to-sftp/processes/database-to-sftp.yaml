@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: database-to-sftp
 owner: you@example.com
 description: Upload the sales per country as one CSV file every morning.

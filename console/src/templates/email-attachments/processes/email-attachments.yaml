@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: email-attachments
 owner: you@example.com
 description: Save the attachments of each new email in a folder.

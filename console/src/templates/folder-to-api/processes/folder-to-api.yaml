@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: folder-to-api
 owner: you@example.com
 description: Send each row of a new CSV file to a REST API, and then archive the file.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: kafka-to-database
 owner: you@example.com
 description: Keep the latest state of each shipment from a Kafka topic in a table.

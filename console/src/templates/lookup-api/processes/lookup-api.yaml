@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: lookup-api
 owner: you@example.com
 description: Get one customer by ID.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: order-webhook
 owner: you@example.com
 description: Send each order that arrives by webhook to a REST API.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: price-quote
 owner: you@example.com
 description: Quote the price of an article.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: refund-approval
 owner: you@example.com
 description: Pay small refunds at once, and large ones after a person approves.

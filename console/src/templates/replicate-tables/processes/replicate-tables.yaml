@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: replicate-tables
 owner: you@example.com
 description: Keep a Delta Lake copy of every table of a database.

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: webhook-to-database
 owner: you@example.com
 description: Store each sign-up that arrives by webhook, and reject invalid ones.

@@ -16,7 +16,7 @@ const SOURCES = import.meta.glob<string>("/src/templates/*/*/*", {
 
 /** Leaves room for suffixes such as `-countries` in a name of 63 characters. */
 const PREFIX_LENGTH_MAX = 50;
-const BLANK = "molecule: 1\nprocess: blank\nowner: me\ntrigger: {type: manual}\nsteps: []\n";
+const BLANK = "molecule: 2\nprocess: blank\nowner: me\ntrigger: {type: manual}\nsteps: []\n";
 
 export interface Subject {
   environment: string;

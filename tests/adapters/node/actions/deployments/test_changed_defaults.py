@@ -1,0 +1,165 @@
+"""A version that release 0.5.0 deployed keeps its defaults until its files are applied again."""
+
+from collections.abc import Mapping
+
+import pytest
+
+from molecule.access.grants import Right
+from molecule.access.policy import ADMIN, Actor, ActorKind
+from molecule.cluster.state.cluster_state import Upgrade
+from molecule.definition import package, package_marks
+from molecule.definition.process import language_versions
+from molecule.model.errors import InvalidProcess, NeedsFinalize
+from molecule.node.tenants import hub_source_files
+from tests.adapters.node.deployment_site import GREET, REGISTRY, Site
+from tests.adapters.node.one_node import WITHIN_S, OneNode
+
+LENIENT = language_versions.of_component(REGISTRY.step("sql.insert"))["rounding"].version_1
+STEPS = "steps: [{id: keep, type: sql.insert, connection: erp, table: prices}]\n"
+PRICES = f"molecule: 1\nprocess: prices\n{STEPS}"
+SETTINGS = "connections: {erp: {url: 'postgresql://app@127.0.0.1:5432/erp'}}\n"
+FILES = {
+    "processes/prices.yaml": PRICES,
+    "processes/greet.yaml": GREET,
+    "connections/erp.yaml": "connection: erp\nconnector: sql\n",
+    "environments/dev.yaml": f"environment: dev\n{SETTINGS}",
+    "environments/prod.yaml": f"environment: prod\n{SETTINGS}",
+}
+CHANGE = f"prices, step keep: `rounding` changes from `fail` to `{LENIENT}`"
+
+
+def encoded(files: Mapping[str, str]) -> dict[str, bytes]:
+    return {path: text.encode() for path, text in files.items()}
+
+
+def use_rules(node: OneNode, rules: int) -> None:
+    node.at_ms += 1
+    node.state.rules_version = rules
+    for later in [each for each in node.state.upgrades if each > rules]:
+        del node.state.upgrades[later]
+    node.state.upgrades[rules] = Upgrade(node.at_ms)
+
+
+async def upgraded(node: OneNode, files: Mapping[str, str] = FILES, since: int = 9) -> Site:
+    """Deploy the files to both environments under earlier rules, and then finalize."""
+    site = Site(node)
+    use_rules(node, since)
+    for environment in ("dev", "prod"):
+        await site.apply_files(files, environment)
+    for rules in range(since + 1, 11):
+        use_rules(node, rules)
+    return site
+
+
+async def rounding(site: Site, environment: str = "dev") -> str:
+    """Return the setting with which a worker runs the active version."""
+    state = site.node.state
+    version = state.versions["prices", state.deployments[environment, "prices"].version]
+    settings = await site.sources.settings(environment)
+    opened = package.open_package(await site.sources.package(version), settings, REGISTRY)
+    assert opened.version == version.id
+    return next(one for one in opened.definition.all_steps() if one.id == "keep").config.text(
+        "rounding"
+    )
+
+
+def changed_rounding(result) -> list[str]:
+    return [one.partition(", because")[0] for one in result["warnings"] if "`rounding` chan" in one]
+
+
+async def test_applying_unchanged_files_is_planned_and_affects_one_environment(node):
+    site = await upgraded(node)
+    plan = await site.plan_of(FILES)
+    changes = {one["process"]: one["change"] for one in plan["processes"]}
+    assert changes == {"greet": "unchanged", "prices": "changed"}
+    assert changed_rounding(plan) == [CHANGE]
+    assert await rounding(site) == "fail"
+
+    applied = await site.deploy.apply(ADMIN, "dev", encoded(FILES), within_s=WITHIN_S)
+    assert changed_rounding(applied) == [CHANGE]
+    assert (await rounding(site), await rounding(site, "prod")) == (LENIENT, "fail")
+    again = await site.plan_of(FILES)
+    assert (again["changes"], changed_rounding(again)) == (False, [])
+
+
+async def test_promotion_warns_and_a_rollback_restores_the_defaults(node):
+    site = await upgraded(node)
+    await site.apply_files(FILES)
+    fields = {"from_environment": "dev", "environment": "prod"}
+    promoted = await site.versions.promote(ADMIN, "prices", fields, within_s=WITHIN_S)
+    assert (changed_rounding(promoted), await rounding(site, "prod")) == ([CHANGE], LENIENT)
+    await site.versions.roll_back(ADMIN, "prices", {"environment": "prod"}, within_s=WITHIN_S)
+    assert await rounding(site, "prod") == "fail"
+
+
+@pytest.mark.parametrize(
+    ("version", "field", "warnings"),
+    [
+        (1, "label: Edited", [CHANGE]),
+        (1, "rounding: fail", []),
+        (2, "label: Edited", []),
+        (2, f"rounding: {LENIENT}", [CHANGE]),
+    ],
+)
+async def test_the_plan_of_an_edited_file_compares_effective_values(node, version, field, warnings):
+    site = await upgraded(node)
+    edited = PRICES.replace("1", str(version)).replace("}]", f", {field}}}]")
+    plan = await site.plan_of(FILES | {"processes/prices.yaml": edited})
+    assert changed_rounding(plan) == warnings
+
+
+async def test_a_called_process_is_pinned_with_its_caller(node):
+    call = "steps: [{id: go, type: call, process: store}]\n"
+    files = FILES | {
+        "processes/prices.yaml": PRICES.replace(STEPS, call),
+        "processes/store.yaml": f"molecule: 1\nprocess: store\ntrigger: {{type: called}}\n{STEPS}",
+    }
+    site = await upgraded(node, files)
+    assert await rounding(site) == "fail"
+    assert changed_rounding(await site.plan_of(files)) == [CHANGE.replace("keep", "keep of store")]
+
+
+@pytest.mark.parametrize("since", [8, 10])
+async def test_versions_of_other_releases_have_the_defaults_of_their_language(node, since):
+    site = await upgraded(node, since=since)
+    assert await rounding(site) == LENIENT
+    assert not (await site.plan_of(FILES))["changes"]
+
+
+async def test_nothing_changes_until_the_upgrade_is_finalized(node):
+    site = Site(node)
+    use_rules(node, 9)
+    await site.apply_files(FILES)
+    assert await rounding(site) == "fail"
+    assert not (await site.plan_of(FILES))["changes"]
+    with pytest.raises(NeedsFinalize, match=r"molecule=2 in processes/prices\.yaml:1"):
+        await site.apply_files(FILES | {"processes/prices.yaml": PRICES.replace("1", "2")})
+
+
+async def test_applying_settings_or_another_teams_process_keeps_the_defaults(node):
+    site = await upgraded(node)
+    await site.deploy.apply(ADMIN, "dev", encoded(FILES), within_s=WITHIN_S, settings_only=True)
+    rights = (Right(frozenset({"process.apply"}), "dev", "greet"),)
+    files = encoded(FILES | {"processes/greet.yaml": GREET.replace("Hello", "Hi")})
+    await site.deploy.apply(
+        Actor(ActorKind.USER, "a", rights=rights), "dev", files, within_s=WITHIN_S
+    )
+    assert await rounding(site) == "fail"
+
+
+async def test_a_site_runs_each_version_with_the_defaults_that_it_has_at_the_hub(node):
+    site = Site(node)
+    built = package.build(encoded(FILES), "dev", REGISTRY).versions[1].package
+
+    async def receive(at_hub: bytes) -> str:
+        folders, files = hub_source_files.pack([(package_marks.version_of(at_hub), at_hub)], {})
+        files["environments/dev.yaml"] = FILES["environments/dev.yaml"]
+        await site.deploy.apply(ADMIN, "dev", encoded(files), within_s=WITHIN_S, folders=folders)
+        return await rounding(site)
+
+    use_rules(node, 9)
+    with pytest.raises(InvalidProcess, match="finalize the upgrade"):
+        await receive(package_marks.reissue(built))
+    use_rules(node, 10)
+    assert await receive(package_marks.pin(built)) == "fail"
+    assert await receive(package_marks.reissue(built)) == LENIENT
