@@ -30,8 +30,10 @@ os.environ["MOLECULE_NETWORK__AUTOMATIC_PROBES"] = "false"
 
 pytest_plugins = [
     "tests.collection_gc",
+    "tests.selection",  # A plugin is listed before those that import it.
+    "tests.time_budget",
+    "tests.run_record",
     "tests.scheduling",
-    "tests.selection",
     "tests.sharding",
     "tests.skips",
     "tests.stall_tolerant_loop",

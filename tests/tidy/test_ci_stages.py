@@ -17,9 +17,12 @@ sys.exit(sys.argv[1] == "check")
 
 
 @pytest.fixture
-def run(tmp_path):
+def run(tmp_path, monkeypatch):
+    monkeypatch.setenv("MOLECULE_CI_RECORDS", str(tmp_path / "records"))
     (tmp_path / ".ci").mkdir()
     script = shutil.copy(Path(__file__).parents[2] / ".ci/run", tmp_path / ".ci")
+    (tmp_path / ".ci/changed-files").write_text("#!/bin/sh\necho $CHANGED\n")
+    (tmp_path / ".ci/changed-files").chmod(0o755)
     (tmp_path / "dev").write_text(DEV)
 
     def run_script(*names):
@@ -45,4 +48,26 @@ def test_an_unknown_name_runs_nothing(run):
 def test_the_listed_stages_are_the_whole_pipeline(run):
     names = [line.split()[0] for line in run("--list")[0].stdout.splitlines()]
     named = {call for call in run(*names)[1] if "tests/upgrade" not in call}
-    assert named == {call for call in run()[1] if "--collect-only" not in call}
+    assert named == {call for call in run("all")[1] if "--collect-only" not in call}
+
+
+@pytest.mark.parametrize("changed", ["console/src/main.tsx", "README.md"])
+def test_the_default_tier_reports_what_it_leaves_out(run, monkeypatch, changed):
+    monkeypatch.setenv("CHANGED", changed)
+    result, calls = run()
+    assert {"check", "console check", "test -q --refuse-unlisted-skips"} <= set(calls)
+    assert any("--slow --budget=" in call for call in calls)
+    assert not any(call.startswith("chaos") for call in calls)
+    assert "ci: left out the stages other-pythons, mysql, chaos-hybrid" in result.stdout
+    assert ("console test" in calls) == changed.startswith("console/")
+    assert ("console test" in calls) != ("left out the console's unit tests" in result.stdout)
+
+
+def test_the_latest_runs_are_kept_and_other_files_are_left_alone(run, tmp_path):
+    for name in ("notes", *(f"run-20200101T0000{second:02}Z-old" for second in range(50))):
+        (tmp_path / "records" / name).mkdir(parents=True)
+    run("check")
+    notes, oldest, *others = sorted((tmp_path / "records").iterdir())
+    assert (notes.name, oldest.name, len(others)) == ("notes", "run-20200101T000001Z-old", 49)
+    code, _, name = (others[-1] / "results").read_text().splitlines()[-1].split("\t")
+    assert (code, name) == ("1", "check")

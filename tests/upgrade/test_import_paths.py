@@ -1,0 +1,33 @@
+"""The modules of a release can be imported by the paths that they had in it."""
+
+import importlib
+
+import pytest
+
+from molecule.former_paths import MOVED, current_name
+from tests.upgrade import releases
+
+
+def test_every_moved_module_of_the_release_is_the_current_module():
+    source = releases.shared_source("0.5.0")
+    names = [
+        ".".join(path.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
+        for path in source.glob("molecule/**/*.py")
+    ]
+    moved = {name: current_name(name) for name in names if current_name(name)}
+    assert {"molecule.extensions.amqp1.trigger", "molecule.triggers.brokers.kafka"} <= set(moved)
+    for former, current in moved.items():
+        module = importlib.import_module(former)
+        assert module is importlib.import_module(current)
+        assert module.__spec__.name == current
+
+
+def test_no_former_path_hides_a_current_module():
+    paths = [releases.ROOT / "molecule" / former.replace(".", "/") for former in MOVED]
+    files = [file for path in paths for file in (path.with_suffix(".py"), path / "__init__.py")]
+    assert [file for file in files if file.exists()] == []
+
+
+def test_a_module_that_never_existed_is_not_found():
+    with pytest.raises(ModuleNotFoundError, match=r"molecule\.extensions\.absent"):
+        importlib.import_module("molecule.extensions.absent")
