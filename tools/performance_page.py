@@ -200,6 +200,14 @@ def _headline_rows() -> Iterator[tuple[str, str]]:
         job = jobs[name]
         ours, ratio = _value(job["times"]["1 node"]), job["ratios"]["dlt"]["median"]
         yield title.format(job["rows"]), f"{ours}, {ratio} times dlt's time without its imports"
+    events = results.read("events")
+    for name, title in (
+        ("Default settings", "Messages from a broker to a database, default settings"),
+        ("`per: batch`", "The same with `per: batch`"),
+    ):
+        rate = results.figure(events, f"{name}: rate")["median"]
+        cost = results.figure(events, f"{name}: CPU time")["median"]
+        yield title, f"{rate:,} per second, at {cost} times the CPU time of a plain script"
     for name in ("leader's node killed, next", "another node killed"):
         yield _FAILOVERS[name], _value(results.figure(results.read("failover"), name))
 

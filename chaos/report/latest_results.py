@@ -109,8 +109,9 @@ def _simulations(campaigns: Iterable[Mapping[str, Any]]) -> Iterator[Result]:
             **campaign.get("coverage", {}),
         )
     for (method, commit), total in totals.items():
-        summary = f"{total['faults']:,} faults, {total['violations']} violations"
-        if total["dense"]:
+        kind = " in dense runs" if total["dense"] == total["faults"] else ""
+        summary = f"{total['faults']:,} faults{kind}, {total['violations']} violations"
+        if 0 < total["dense"] < total["faults"]:
             summary += f"; {total['dense']:,} of the faults were in dense runs"
         if total["undecided"]:
             summary += f"; {total['undecided']:,} of {total['runs']:,} runs checked for safety only"

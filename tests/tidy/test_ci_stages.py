@@ -1,5 +1,6 @@
 """`.ci/run` runs the stages that it is given. A copy runs here, with a `dev` that only records."""
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -28,7 +29,7 @@ def run(tmp_path, monkeypatch):
     def run_script(*names):
         (tmp_path / "calls").write_text("")
         result = subprocess.run([script, *names], capture_output=True, text=True, check=False)
-        return result, (tmp_path / "calls").read_text().splitlines()
+        return result, re.sub(r"/run-[\w-]+", "", (tmp_path / "calls").read_text()).splitlines()
 
     return run_script
 
