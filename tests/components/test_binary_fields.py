@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.connectors.sql.dialects.binary_parameters import binary_placeholders
+from molecule.connectors.sql.dialects.typed_parameters import wanted_placeholders
 from molecule.connectors.sql.statement import Statement
 from molecule.model.errors import StepError
 from molecule.sdk.testing import contract, make_step
@@ -125,4 +125,4 @@ def test_a_routines_request_has_the_types_that_a_checkpoint_needs(given):
 def test_the_placeholders_of_binary_columns_are_recognized(sql, expected):
     tables = {"t": {"id": True, "note": False, "the photo": True}}
     statement = Statement.of("SELECT 1").rewritten(sql)
-    assert binary_placeholders(statement.without_literals(), tables) == set(expected)
+    assert wanted_placeholders(statement.without_literals(), tables) == set(expected)

@@ -23,7 +23,7 @@ def a_trigger(type_: str, **fields: Any) -> Trigger:
     """Build a trigger by parsing a process definition."""
     lines = [f"  {name}: {value}" for name, value in {"type": type_, **fields}.items()]
     text = "\n".join(
-        ["molecule: 1", "process: late", "trigger:", *lines, "steps: [{id: a, type: stop}]"]
+        ["molecule: 2", "process: late", "trigger:", *lines, "steps: [{id: a, type: stop}]"]
     )
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]

@@ -16,7 +16,7 @@ from tests.fakes.executions import documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 
 SECRETS = {"env:PGWORD": "a-test-only-word", "env:WORD": "a-test-only-word"}
-_HEAD = "molecule: 1\nprocess: load\ntrigger: {type: manual}\n"
+_HEAD = "process: load\ntrigger: {type: manual}\n"
 _registry = cache(lambda: discover(extensions=False))
 
 
@@ -61,9 +61,10 @@ class Load(Owners):
         batches=True,
         limits=None,
         files=None,
+        language=2,
     ):
         texts = {
-            "processes/load.yaml": _HEAD + steps,
+            "processes/load.yaml": f"molecule: {language}\n{_HEAD}{steps}",
             "environments/test.yaml": "environment: test\nconnections:\n"
             + "".join(f"  {name}: {settings}\n" for name, (_, settings) in connections.items()),
             **{
@@ -110,6 +111,11 @@ class Load(Owners):
         )
         result = payload.decode_documents(content)
         return Outcome(ended.state, ended.error, result, letters, ended.caught_errors)
+
+    @property
+    def warnings(self) -> str:
+        """The warnings in the timeline."""
+        return "\n".join(one.detail for one in self.node.timeline if "warning: " in one.detail)
 
     @property
     def used_batches(self) -> bool:

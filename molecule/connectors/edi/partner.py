@@ -113,9 +113,10 @@ def _optional(doc: str) -> Field:
             ),
             "characters": Field.choice(
                 "Characters that sent messages may contain. `standard` refuses line breaks, other "
-                "control characters, and those outside the partner's character set.",
+                "control characters, and those outside the partner's character set. By default, "
+                "the step's `invalid_characters` decides.",
                 ("standard", "any"),
-                default="standard",
+                required=False,
             ),
             "overrides": Field.any(
                 "The partner's [changes to message schemas](edi-schemas.md#partner-overrides), by "
@@ -155,7 +156,7 @@ class Partner:
         self.history = settings.integer("history")
         self.charset = settings.optional_text("charset") or "utf-8"
         self.has_charset = settings.has("charset")
-        self.checks_characters = settings.text("characters") == "standard"
+        self.characters = settings.optional_text("characters")
         self._settings, self._credential = settings, credential
         self._check_envelope_settings()
         self.security: dict[str, Any] = {}

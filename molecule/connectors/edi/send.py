@@ -22,6 +22,7 @@ from molecule.sdk import (
     Request,
     Spec,
     StepContext,
+    StepError,
     data_error,
     operation,
 )
@@ -65,6 +66,18 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
                 "With `more_connections`, the partner's connection. Default: `${edi.connection}`.",
                 required=False,
             ),
+            "version_from": Field.choice(
+                "Source of `GS08` if the step has no `version`: the guide that a `message` names "
+                "in `ST03`, or always the `partner`, with a warning if the two differ.",
+                ("message", "partner"),
+                default="message",
+            ),
+            "invalid_characters": Field.choice(
+                "Whether to `fail` or `warn` if a message has a character outside the partner's "
+                "set. The partner's `characters` takes precedence.",
+                ("fail", "warn"),
+                default="fail",
+            ),
         },
         effect=None,
         connection=True,
@@ -93,6 +106,8 @@ class EdiSend:
         self.fails_alone = bool(self._schemas)
         self._functional_id = config.optional_text("functional_id")
         self._version = config.optional_text("version")
+        self._follows_guide = bool(self._version) or config.text("version_from") == "message"
+        self._refuses_characters = config.text("invalid_characters") == "fail"
         if self._version and not re.fullmatch(X12_VERSION, self._version):
             raise InvalidConfig(f'version: must look like "004010X092A1", got {self._version}')
 
@@ -122,7 +137,7 @@ class EdiSend:
         ledger, body = Ledger(client, call), request.body
         call.before_send()
         if "number" not in body:
-            outgoing = await asyncio.to_thread(self._checked, client, body["content"])
+            outgoing, warnings = await asyncio.to_thread(self._checked, client, body["content"])
             effect = fingerprint(call.effect_key)
 
             async def record(_conflicts: int) -> None:
@@ -130,6 +145,8 @@ class EdiSend:
                 await ledger.prepare(outgoing, effect)
 
             _, [prepared] = await ledger.update(record)
+            if warnings:
+                prepared["warnings"] = warnings
             if "connection" in body:
                 prepared["connection"] = body["connection"]
             return Reply(
@@ -140,17 +157,30 @@ class EdiSend:
         execution = await ledger.deliver(body)
         return Reply(
             ({"control_number": str(body["number"]), "execution": execution},),
-            f"{execution} delivers interchange {body['number']} to {client.name}",
+            f"{execution} delivers interchange {body['number']} to {client.name}"
+            + body.get("warnings", ""),
             cluster_effects=tuple(ledger.effects),
         )
 
-    def _checked(self, partner: Partner, content: list[Any]) -> Outgoing:
+    def _checked(self, partner: Partner, content: list[Any]) -> tuple[Outgoing, str]:
+        """Return the messages to send, and the warnings to append to the timeline's text."""
         schemas = self._schemas.of(partner)
         messages = write_messages(content, schemas[0], partner.layout) if schemas else content
         outgoing = self._outgoing(partner, messages)
-        if partner.checks_characters:
-            check_characters(outgoing.messages, partner)
-        return outgoing
+        warnings = ""
+        try:
+            if partner.characters != "any":
+                check_characters(outgoing.messages, partner)
+        except StepError as error:
+            if partner.characters or self._refuses_characters:
+                raise
+            warnings = f"; warning: {error.message}"
+        if partner.is_x12 and not self._follows_guide and _guides(messages) - {partner.version}:
+            warnings += (
+                "; warning: GS08 is not the guide in ST03; if the partner requires that, set "
+                "`version_from: message`"
+            )
+        return outgoing, warnings
 
     def _outgoing(self, partner: Partner, messages: list[dict[str, Any]]) -> Outgoing:
         type_at, control_at = ("e1", "e2") if partner.is_x12 else ("e2", "e1")
@@ -164,7 +194,8 @@ class EdiSend:
             if self._version:
                 raise data_error("version: applies only to X12; remove it", field="version")
             return Outgoing(kind, messages, {"e7": self._functional_id})
-        functional_id, version = self._functional_id, self._group_version(messages)
+        functional_id = self._functional_id
+        version = self._group_version(messages) if self._follows_guide else partner.version
         for schema in self._schemas.of(partner):
             functional_id = functional_id or schema.native.functional_id
             version = version or schema.native.version
@@ -178,8 +209,7 @@ class EdiSend:
         return Outgoing(kind, messages, group={"e1": functional_id, "e8": version})
 
     def _group_version(self, messages: list[dict[str, Any]]) -> str | None:
-        references = (_first_component(each["message"].get("e3")) for each in messages)
-        versions = {*filter(_GUIDE.fullmatch, references), self._version or ""} - {""}
+        versions = {*_guides(messages), self._version or ""} - {""}
         if len(versions) > 1:
             raise data_error(
                 f"content: a group has one version, but message.e3 and `version` name "
@@ -196,6 +226,11 @@ def _sender(value: Any) -> str | None:
         return senders.pop() if len(senders) == 1 else None
     envelope = value.get("edi") if isinstance(value, Mapping) else None
     return str(envelope.get("connection") or "") if isinstance(envelope, Mapping) else None
+
+
+def _guides(messages: list[dict[str, Any]]) -> set[str]:
+    references = (_first_component(each["message"].get("e3")) for each in messages)
+    return set(filter(_GUIDE.fullmatch, references))
 
 
 def _is_message(value: Any) -> bool:

@@ -79,6 +79,12 @@ FIELDS: Final[Mapping[str, Field]] = {
     "members": MEMBERS,
     "layout": Field.layout(),
     "schema": SCHEMA,
+    "on_error_scope": Field.choice(
+        "Whether `dead_letter`, `fail_document` or `drop` in `on_error` applies to an invalid "
+        "`record` alone, or to its whole `file`.",
+        ("record", "file"),
+        default="record",
+    ),
     "large": Field.boolean(
         "Store the file in the cluster instead of memory, so that a `split` step "
         "can stream its records. Requires `format: bytes`."
@@ -111,6 +117,7 @@ class BaseRead:
             self.output_shape = self.record_schema.shape
         self._is_whole = self._format in SINGLE_RECORD_FORMATS and self._layout is None
         self.reads_batches = not self._is_whole or self._schema is not None
+        self._rejects_records = self.reads_batches and config.text("on_error_scope") == "record"
         self.is_large = config.boolean("large")
         if self.is_large and (self._format, self._compression) != ("bytes", "none"):
             raise InvalidConfig(
@@ -171,7 +178,7 @@ class BaseRead:
             schema=self._schema,
             spool=spooled if self.builder_of(call) else None,
         )
-        failed = FailedRecordList() if call.rejects_records and self.reads_batches else None
+        failed = FailedRecordList() if call.rejects_records and self._rejects_records else None
         rows = FileRows()
 
         def valid_of(records: Iterable[ReadResult]) -> Iterator[Record]:

@@ -41,6 +41,12 @@ FIELDS: Final = {
         "the process must check the body itself.",
         default=True,
     ),
+    "if_error_detected": Field.choice(
+        "Whether an error that `detect_errors` finds should `fail` the step, or only `warn`. "
+        "Throttling, an error inside `verify` and an error page without items always fail.",
+        ("fail", "warn"),
+        default="fail",
+    ),
 }
 DEFAULTS: Final = {name: field.default for name, field in FIELDS.items()}
 RawResponse = tuple[int, Mapping[str, str], bytes]
@@ -58,6 +64,7 @@ class BodyCheck:
     reason: Expression | None = None
     detects: bool = True
     in_verify: bool = False
+    only_warns: bool = False
 
     @classmethod
     def read(cls, config: Config, *, may_detect: bool = True, in_verify: bool = False) -> Self:
@@ -68,40 +75,54 @@ class BodyCheck:
         if reason and not (error_if or retry_if):
             raise InvalidConfig("error_reason: requires `error_if` or `retry_if`")
         detects = may_detect and config.boolean("detect_errors")
-        return cls(error_if, retry_if, reason, detects, in_verify)
+        # A check that did not run must never count as "not done", which would repeat an effect.
+        only_warns = config.text("if_error_detected") == "warn" and not (
+            in_verify or config.in_verify
+        )
+        return cls(error_if, retry_if, reason, detects, in_verify, only_warns)
 
     @property
     def is_declared(self) -> bool:
         """Whether the step has a condition of its own."""
         return self.error_if is not None or self.retry_if is not None
 
-    async def check(self, client: Http, request: Request, response: RawResponse, body: Any) -> None:
-        """Raise the error that a response reports. `body` is its content as the step read it."""
+    async def check(self, client: Http, request: Request, response: RawResponse, body: Any) -> str:
+        """Raise the error that a response reports, or return a warning to append to the detail.
+
+        `body` is the content as the step read it.
+        """
         content = response[2]
         if not (self.is_declared or (self.detects and may_report_error(content))):
-            return
+            return ""
         if len(content) > _ON_LOOP_BYTES_MAX:
-            await asyncio.to_thread(self._check, client, request, response, body)
-        else:
-            self._check(client, request, response, body)
+            return await asyncio.to_thread(self._check, client, request, response, body)
+        return self._check(client, request, response, body)
 
-    def _check(self, client: Http, request: Request, response: RawResponse, body: Any) -> None:
+    def _check(self, client: Http, request: Request, response: RawResponse, body: Any) -> str:
         status, headers, content = response
         if isinstance(body, str | bytes):
             body = parse_body(content, headers, strict=False, format_="json")
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
         if self.in_verify and refusal and not refusal.is_inconclusive:
             refusal = None  # The conditions of `verify` may depend on a "not found" error.
+        warning, is_partial = "", refusal is not None and refusal.is_partial
+        if self.only_warns and refusal and not refusal.is_transient:
+            warning = (
+                f"; warning: the response reports an error ({refusal.code}); set "
+                "`if_error_detected: fail`, or `detect_errors: false` if the process handles it"
+            )
+            refusal = None
         try:
-            if not (refusal and refusal.is_partial) and _evaluate(self.retry_if, body):
+            if not is_partial and _evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
             elif refusal is None and _evaluate(self.error_if, body):
-                refusal = Refusal(BODY_ERROR, self._reason(body))
+                refusal = Refusal(BODY_ERROR, self._reason(body), is_partial=is_partial)
         except StepError as error:
             if refusal is None:
                 raise unchecked_error(request, status, error.message) from None
         if refusal is not None:
             raise refusal_error(client, request, response, refusal)
+        return warning
 
     def _reason(self, body: Any) -> str:
         try:

@@ -239,8 +239,10 @@ class HttpPaginate:
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
         body = await parse_body_async(received, response_headers)
-        await self._errors.check(client, request, response, body)
+        warning = await self._errors.check(client, request, response, body)
         items = await self._extract_items(body, names)
+        if warning and not items:  # Ending the list here would lose its other pages.
+            await replace(self._errors, only_warns=False).check(client, request, response, body)
         if not items and self._errors.detects and _holds_only_error(body):
             refusal = Refusal(BODY_ERROR, summarize(body))
             raise body_errors.refusal_error(client, request, response, refusal)
@@ -248,7 +250,7 @@ class HttpPaginate:
             raise self._no_list_error(client.redact_token(summarize(body).encode()).decode())
         pages, count = page.get("pages", 0) + 1, page.get("items", 0) + len(items)
         page = {**page, "pages": pages, "items": count, "bytes": size}
-        reply = Reply(tuple(items), f"{pages} pages, {count} documents")
+        reply = Reply(tuple(items), f"{pages} pages, {count} documents{warning}")
         if self.record_schema is not None:
             reply = await asyncio.to_thread(
                 _conformed, reply, self.record_schema, page, rejects=call.rejects_records

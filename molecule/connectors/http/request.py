@@ -211,7 +211,7 @@ class HttpRequest:
             # may fail the step.
             body = parse_body(content, headers, strict=False, format_=format_)
         if is_success:
-            await self._errors.check(client, request, (status, headers, content), body)
+            detail += await self._errors.check(client, request, (status, headers, content), body)
         types = NO_TYPES
         if self._schema is not None and is_read and is_success:
             body, types = await asyncio.to_thread(conform_body, body, headers, self._schema)

@@ -1,6 +1,6 @@
 """Convert between Singer's JSON Schemas and the types that travel with documents.
 
-Invariant: whole values alone do not make a field `integer`. A target keeps a column's first type,
+Whole values alone make a field `integer` only on request. A target keeps a column's first type,
 and would round the fractions of later runs.
 """
 
@@ -70,7 +70,7 @@ class SchemaBuilder:
             for item in value:
                 self._items.add(item, declared.removesuffix("[]"))
 
-    def schema(self) -> dict[str, Any]:
+    def schema(self, *, infers_integers: bool) -> dict[str, Any]:
         """Return the schema. A field with only nulls and no declared type is a string."""
         family = next(iter(self._families)) if len(self._families) == 1 else Family.UNKNOWN
         types = {
@@ -79,16 +79,22 @@ class SchemaBuilder:
         } or {_TYPES.get(family, "string")}
         # Some targets store `number` as a float, which would round long identifiers.
         is_identifier = family is Family.UNKNOWN and _FLOAT_BITS < self._bits <= _INTEGER_BITS
-        is_whole = "number" not in types and (family is Family.INTEGER or is_identifier)
+        is_inferred = infers_integers and family is Family.UNKNOWN
+        is_whole = "number" not in types and (
+            family is Family.INTEGER or is_identifier or is_inferred
+        )
         if "integer" in types and not is_whole:
             types = types - {"integer"} | {"number"}
         schema: dict[str, Any] = {"type": [*sorted(types), "null"]}
         if types == {"string"} and family in _FORMATS:
             schema["format"] = _FORMATS[family]
         if "object" in types:
-            schema["properties"] = {name: field.schema() for name, field in self._fields.items()}
+            schema["properties"] = {
+                name: field.schema(infers_integers=infers_integers)
+                for name, field in self._fields.items()
+            }
         if self._items is not None:
-            schema["items"] = self._items.schema()
+            schema["items"] = self._items.schema(infers_integers=infers_integers)
         return schema
 
 

@@ -14,6 +14,10 @@ from molecule.sdk import programs
 _STREAM: Final = re.compile(r"\w[\w .-]{0,199}")
 """Targets put a stream's name into file paths and SQL statements."""
 _CHUNK_BYTES: Final = 256 * 1024
+_INTEGER_WARNING: Final = (
+    "; warning: whole numbers were declared as `integer`, so the target may round later fractions; "
+    "set `whole_numbers` to `number` or `integer`"
+)
 
 
 @sdk.operation(
@@ -28,6 +32,19 @@ _CHUNK_BYTES: Final = 256 * 1024
             "schema": sdk.Field.schema(
                 "Name of a schema to which each record is converted, or a JSON Schema that is only "
                 "passed on. By default, it follows from the fields' types and values."
+            ),
+            "whole_numbers": sdk.Field.choice(
+                "Type of a field that has only whole numbers and no declared type. With `integer`, "
+                "a target may round the fractions of later runs. `warn` is `integer` with a "
+                "warning.",
+                ("number", "warn", "integer"),
+                default="number",
+            ),
+            "leftover_files": sdk.Field.choice(
+                "Whether to `fail` or `warn` if the target leaves a file in its temporary folder, "
+                "which is deleted.",
+                ("fail", "warn"),
+                default="fail",
             ),
         },
         effect=None,
@@ -62,6 +79,8 @@ class Write(programs.JointOperation):
         self.has_fixed_target = self._stream.fixed
         self._keys = config.texts("key_properties")
         self._schema = config.anything("schema")
+        self._whole_numbers = config.text("whole_numbers")
+        self._refuses_leftovers = config.text("leftover_files") == "fail"
         self._converts = self.fails_alone = bool(self._schema and self._schema.name)
 
     def prepare(self, document: sdk.Document, context: sdk.StepContext) -> sdk.Request:
@@ -100,7 +119,7 @@ class Write(programs.JointOperation):
     ) -> sdk.Reply:
         """Read the records once for their schemas, and again while the target runs."""
         joint = call.joint or programs.JointRequests(lambda: (request,))
-        schemas, count = await asyncio.to_thread(self._survey, joint.read())
+        schemas, count, warnings = await asyncio.to_thread(self._survey, joint.read())
         is_partial = joint.is_partial or request.body.get("is_partial")
         if count and is_partial and await client.replaces_output():
             raise sdk.refused(
@@ -111,12 +130,16 @@ class Write(programs.JointOperation):
                 "singer_stream",
             )
         if count:
-            await client.write(_chunks(self._messages(schemas, joint.read()), call), call)
+            chunks = _chunks(self._messages(schemas, joint.read()), call)
+            if leftovers := await client.write(chunks, call):
+                if self._refuses_leftovers:
+                    raise sdk.refused(leftovers, "singer_output")
+                warnings += f"; warning: {leftovers}"
         streams = f"write {len(schemas)} streams" if len(schemas) > 1 else request.target
-        return sdk.Reply(self.values_for(request), f"{streams}: {count} records")
+        return sdk.Reply(self.values_for(request), f"{streams}: {count} records{warnings}")
 
-    def _survey(self, requests: Iterable[sdk.Request]) -> tuple[dict[str, Any], int]:
-        """Return the schema of each stream that has records, and the number of all records."""
+    def _survey(self, requests: Iterable[sdk.Request]) -> tuple[dict[str, Any], int, str]:
+        """Return the schema of each stream that has records, the record count and any warning."""
         builders: dict[str, SchemaBuilder] = defaultdict(SchemaBuilder)
         count = 0
         for request in requests:
@@ -126,8 +149,17 @@ class Write(programs.JointOperation):
                 if not self._schema:
                     builder.add_object(record, request.types)
         if self._schema:
-            return dict.fromkeys(builders, self._schema.source), count
-        return {name: one.schema() | {"type": "object"} for name, one in builders.items()}, count
+            return dict.fromkeys(builders, self._schema.source), count, ""
+
+        def derive(*, infers_integers: bool) -> dict[str, Any]:
+            return {
+                name: one.schema(infers_integers=infers_integers) | {"type": "object"}
+                for name, one in builders.items()
+            }
+
+        schemas = derive(infers_integers=self._whole_numbers != "number")
+        warns = self._whole_numbers == "warn" and schemas != derive(infers_integers=False)
+        return schemas, count, _INTEGER_WARNING if warns else ""
 
     def _messages(self, schemas: dict[str, Any], requests: Iterable[sdk.Request]) -> Iterator[Any]:
         keys = self._keys

@@ -7,7 +7,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql import stored_results
+from molecule.connectors.sql import stored_results, time_rules
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
 from molecule.connectors.sql.dialects.first_rows import Result
@@ -15,6 +15,7 @@ from molecule.connectors.sql.dialects.routine_results import RoutineResults
 from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_types
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import typed_parameters
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -58,6 +59,7 @@ _NAME_PARTS_MAX: Final = 2
                 default="first",
             ),
             "exactly_once": EXACTLY_ONCE,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -93,6 +95,7 @@ class SqlCall:
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._routine = config.text("routine")
         self._parameters = config.expressions("parameters")
         self._arguments = config.optional_expression("arguments")
@@ -123,6 +126,7 @@ class SqlCall:
             types = {**types, **marked_types(values)}
         return Request(f"call {self._routine}", values, types=types)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Call the routine and return its rows."""
         async with client.write_transaction(call) as connection:

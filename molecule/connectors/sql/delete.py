@@ -4,12 +4,14 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_table_name
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
@@ -31,6 +33,7 @@ from molecule.model.encoding.row_batches import Rows
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -58,8 +61,9 @@ class SqlDelete:
     writes_batches = True
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         # A key must find the row that a write with `rounding: allow` has stored for it.
-        self._target = TargetTable(check_table_name(config.text("table")), may_round=True)
+        self._target = TargetTable(check_table_name(config.text("table")), rounding="allow")
         self._source = RowSource(config)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once, deletes=True)
@@ -69,6 +73,7 @@ class SqlDelete:
         key, types = self._source.key(document, context)
         return Request(f"delete {self._target.name} {self._source.describe(key)}", key, types=types)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of deleted rows, or 0 if the effect key was already claimed."""
         keys = rows_of(request.body, request.types)
@@ -86,6 +91,7 @@ class SqlDelete:
         """Return the keys of a batch of documents."""
         return self._source.keys_of_batch(rows, context)
 
+    @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Delete the rows of several documents in one transaction."""
         return await self._action.perform(client, rows, call)

@@ -4,12 +4,14 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
@@ -24,6 +26,7 @@ from molecule.model.encoding.row_batches import Rows
             "statement": Field.text("SQL statement with `:name` placeholders."),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -62,6 +65,7 @@ class SqlExecute:
     writes_batches = True
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(
@@ -73,6 +77,7 @@ class SqlExecute:
         """Build the request from the statement's parameter values."""
         return self._statement.request(document, context)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of changed rows, or 0 if the effect key was already claimed."""
         client.dialect.check_statement(self._statement.source)
@@ -96,6 +101,7 @@ class SqlExecute:
         """Return the parameter values of a batch of documents."""
         return self._statement.values_of_batch(rows, context)
 
+    @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Run the statement for several documents in one transaction."""
         client.dialect.check_statement(self._statement.source)

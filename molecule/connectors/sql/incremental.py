@@ -47,6 +47,12 @@ FIELDS: Final = {
         "Cursor value at which the first load starts. Changing it discards the saved cursor.",
         required=False,
     ),
+    "if_limited": Field.choice(
+        "Whether to `fail` or `warn` if a statement with a `cursor` has a clause such as `LIMIT`, "
+        "which can hide rows from every load.",
+        ("fail", "warn"),
+        default="fail",
+    ),
 }
 
 _BOUND: Final = "molecule_cursor"
@@ -69,6 +75,7 @@ class Cursor:
         self.column = check_column_name(config.text("cursor"), "cursor")
         self.since = _text(config.anything("since")) if config.has("since") else None
         self.statement = statement
+        self.allows_limit = "if_limited" in config and config.text("if_limited") == "warn"
         self._lookback = _text(config.anything("lookback")) if config.has("lookback") else "0"
         self._lookback_ms = durations.milliseconds(self._lookback)
         is_number = NUMBER.fullmatch(self._lookback) and not self._lookback.startswith("-")
@@ -135,10 +142,13 @@ class IncrementalLoad:
         """Read the saved cursor, and return the statement and values for the rows from there on."""
         cursor = self._cursor
         if clause := cursor.statement.row_limit():
-            raise statement_error(
-                f"cursor: the statement's {clause} applies before the cursor does, so some rows "
+            problem = (
+                f"the statement's {clause} applies before the cursor does, so rows beyond it "
                 f"would never be read; remove {clause}, because a result may have any length"
             )
+            if not cursor.allows_limit:
+                raise statement_error(f"cursor: {problem}")
+            self._notes.append(f"warning: {problem}")
         # The cluster repeats its answer for this key, so every try has the same saved cursor.
         saved = await self._exchange(_EMPTY, "start") or _EMPTY
         # If the query fails and the execution still completes, the cursor must stay as it was.

@@ -8,7 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql import stored_results
+from molecule.connectors.sql import stored_results, time_rules
 from molecule.connectors.sql.batches import effect_ledger, target_table, writing
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
@@ -17,6 +17,7 @@ from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import described_row
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
             ),
             "exactly_once": EXACTLY_ONCE,
             **target_table.FIELDS,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -82,6 +84,7 @@ class SqlInsert:
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._target = TargetTable.of(config)
         self._returning = tuple(
             check_column_name(name, "returning")
@@ -100,6 +103,7 @@ class SqlInsert:
         count = f": {len(rows)} rows" if isinstance(rows, list) else ""
         return Request(f"insert {self._target.name}{count}", rows, types=types)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Insert the rows and return the `returning` columns, or else the row count."""
         rows = rows_of(request.body, request.types)
@@ -135,6 +139,7 @@ class SqlInsert:
         """Return the rows of a batch of documents."""
         return self._source.rows_of_batch(rows, context)
 
+    @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Insert the rows of several documents in one transaction."""
         return await self._action.perform(client, rows, call)

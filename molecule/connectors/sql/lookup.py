@@ -10,10 +10,12 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches.lookups import Lookups
 from molecule.connectors.sql.batches.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -49,6 +51,7 @@ from molecule.model.type_inheritance import TypeSource
                 ("first", "one", "all"),
                 default="first",
             ),
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -82,6 +85,7 @@ class SqlLookup:
     reads_ahead = True
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
         self._each = config.optional_expression("each")
         self._key = config.optional_expression("key")
@@ -116,6 +120,7 @@ class SqlLookup:
                 raise data_error(message, field="key")
         return Request(self._statement.summary, {"keys": [*named.values()], "names": [*named]})
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the result. A later request that fails is left for its own call to report."""
         lookups = Lookups(client, self._statement, call)
@@ -137,6 +142,7 @@ class SqlLookup:
         keys = self._statement.values_of_batch(rows, context)
         return keys and rows.with_columns({"keys": Column([[key] for key in keys.values()])})
 
+    @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Return the result of each row, or raise an error with all rows that have none."""
         lookups, keys = (

@@ -9,6 +9,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.batches.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
@@ -16,6 +17,7 @@ from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most
 from molecule.connectors.sql.rows import ROWS, shape_output
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -39,6 +41,7 @@ _LOOKUP_S_MAX: Final = 1.0
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "rows": ROWS,
             **FIELDS,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -71,6 +74,7 @@ class SqlQuery:
     default_output = "replace"
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
         self._rows = config.text("rows")
         self.cursor = Cursor.of(config, self._statement)
@@ -87,6 +91,7 @@ class SqlQuery:
         body = values if self.cursor is None else {"step": context.step, "parameters": values}
         return Request(self._statement.summary, body)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
         if self.cursor is not None:

@@ -4,11 +4,13 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches import effect_ledger, target_table, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
@@ -35,6 +37,7 @@ from molecule.model.encoding.row_batches import Rows
                 "later changes."
             ),
             **target_table.FIELDS,
+            **time_rules.FIELDS,
         },
         effect=None,
         connection=True,
@@ -67,6 +70,7 @@ class SqlUpsert:
     writes_batches = True
 
     def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
         self._source = RowSource(config)
         self.mapped_fields = self._source.mapped_fields
         self._target = TargetTable.of(config, self._source.match)
@@ -81,6 +85,7 @@ class SqlUpsert:
         )
         return Request(f"upsert {self._target.name}{which}", rows, types=types)
 
+    @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Write all rows in one transaction, unless the effect key was already claimed."""
         if done := await table_writes.write_request(
@@ -110,6 +115,7 @@ class SqlUpsert:
         """Return the rows of a batch of documents."""
         return self._source.rows_of_batch(rows, context)
 
+    @with_time_rules
     async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
         """Write the rows of several documents in one transaction."""
         return await self._action.perform(client, rows, call)

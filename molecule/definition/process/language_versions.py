@@ -51,16 +51,159 @@ class Default:
         return (self.version_1, self.version_2)[version - 1]
 
 
+def _text(step: YamlNode, name: str) -> str:
+    return step.items[name].text if name in step.items else ""
+
+
+def _has_no_schema(step: YamlNode) -> bool:
+    return step.items.keys().isdisjoint(("schema", "schemas"))
+
+
+def _may_reject_records(step: YamlNode) -> bool:
+    """Return whether a read may go on after an error, which is the default in a `foreach`."""
+    is_whole = _text(step, "format") in ("bytes", "text")
+    return (
+        _has_no_schema(step)
+        and not is_whole
+        and _text(step, "on_error") not in ("fail", "continue")
+    )
+
+
+def _sends_values(step: YamlNode) -> bool:
+    return not step.items.keys().isdisjoint(("table", "parameters", "arguments"))
+
+
+def _may_check_response(step: YamlNode) -> bool:
+    """Return whether later steps see the response, and the step does not say how to check it."""
+    if step.items.keys() & {"detect_errors", "error_if", "retry_if"}:
+        return False
+    if "output" in step.items:
+        return _text(step, "output") != "keep"
+    return _text(step, "type") != "http.request" or _text(step, "method") in ("", "GET")
+
+
 DEFAULTS: Final[tuple[Default, ...]] = (
     Default(
         owner="step",
         types=("sql.insert", "sql.upsert"),
         path="rounding",
-        version_1="allow",
+        version_1="warn",
         version_2="fail",
         release_0_5="fail",
         effect="With `fail`, a value that is more precise than its column fails the document "
         "instead of being rounded.",
+    ),
+    Default(
+        owner="step",
+        types=("sql.*",),
+        path="time_offsets",
+        version_1="warn",
+        version_2="utc",
+        release_0_5="utc",
+        effect="With `utc`, a PostgreSQL `timestamp` receives a time with an offset in UTC "
+        "instead of losing the offset.",
+        applies=_sends_values,
+    ),
+    Default(
+        owner="step",
+        types=("sql.*",),
+        path="ambiguous_dates",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="warn",
+        effect="With `fail`, a date such as 03/04/2026 fails the document instead of being read "
+        "in the database's order.",
+        applies=_sends_values,
+    ),
+    Default(
+        owner="step",
+        types=("sql.query",),
+        path="if_limited",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="fail",
+        effect="With `fail`, a statement with a `cursor` cannot have a clause such as `LIMIT`.",
+        applies=lambda step: "cursor" in step.items,
+    ),
+    Default(
+        owner="step",
+        path="if_error_detected",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="fail",
+        effect="With `fail`, a GraphQL or JSON-RPC error fails the step instead of being output.",
+        applies=_may_check_response,
+    ),
+    Default(
+        owner="step",
+        types=("data.*", "pgp.*"),
+        path="mapped_binary",
+        version_1="warn",
+        version_2="bytes",
+        release_0_5="bytes",
+        effect="With `bytes`, the step reads the bytes of a mapped binary field instead of their "
+        "base64 text.",
+        applies=lambda step: "from" in step.items,
+    ),
+    Default(
+        owner="step",
+        types=("*.read", "object.get"),
+        path="on_error_scope",
+        version_1="file",
+        version_2="record",
+        release_0_5="record",
+        effect="With `record`, an invalid record is set aside alone instead of with its whole "
+        "file.",
+        applies=_may_reject_records,
+    ),
+    Default(
+        owner="step",
+        types=("edi.send",),
+        path="invalid_characters",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="fail",
+        effect="With `fail`, a message with a character outside the partner's set is not sent.",
+        applies=_has_no_schema,
+    ),
+    Default(
+        owner="step",
+        types=("edi.send",),
+        path="version_from",
+        version_1="partner",
+        version_2="message",
+        release_0_5="message",
+        effect="With `message`, `GS08` is the guide in `ST03` instead of the partner's `version`.",
+        applies=lambda step: _has_no_schema(step) and "version" not in step.items,
+    ),
+    Default(
+        owner="step",
+        types=("singer.write",),
+        path="whole_numbers",
+        version_1="warn",
+        version_2="number",
+        release_0_5="number",
+        effect="With `number`, whole numbers without a type are not declared as `integer`.",
+        applies=_has_no_schema,
+    ),
+    Default(
+        owner="step",
+        types=("singer.write",),
+        path="leftover_files",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="fail",
+        effect="With `fail`, a file that the target leaves in its temporary folder fails the step.",
+    ),
+    Default(
+        owner="trigger",
+        types=("*.watch",),
+        path="if_duplicate",
+        version_1="warn",
+        version_2="set_aside",
+        release_0_5="set_aside",
+        effect="With `set_aside`, a file that repeats an earlier one, other than the latest, "
+        "moves to the `failed` folder instead of counting as completed.",
     ),
 )
 

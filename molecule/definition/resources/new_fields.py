@@ -119,6 +119,14 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.upsert", "new_columns"): 8,
     ("sql.insert", "rounding"): 9,
     ("sql.upsert", "rounding"): 9,
+    **{
+        ("sql.*", name): 10
+        for name in ("ambiguous_dates", "if_limited", "rounding=warn", "time_offsets")
+    },
+    **{("*.*", name): 10 for name in ("if_error_detected", "mapped_binary", "on_error_scope")},
+    **{("edi.send", name): 10 for name in ("invalid_characters", "version_from")},
+    **{("singer.write", name): 10 for name in ("leftover_files", "whole_numbers")},
+    ("*.watch", "if_duplicate=warn"): 10,
     ("wait", "for_ms"): 8,
 }
 """The rules version that added each field, by patterns of its owner and its path in the owner.

@@ -364,9 +364,9 @@ def _record_detail(frame: Effects, detail: str) -> None:
         if detail not in frame.detail:
             frame.detail = f"{detail}; {frame.detail}"[:_DETAIL_LENGTH_MAX]
     elif (
-        _WARNING in detail
+        _WARNING in f"; {detail}"
         or not frame.detail
-        or (frame.batching is None and _WARNING not in frame.detail)
+        or (frame.batching is None and _WARNING not in f"; {frame.detail}")
     ):
         frame.detail = detail
 

@@ -14,8 +14,9 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.formats.writers.callback_file import CallbackFile
 from molecule.model.document import Document, Stored
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
 from molecule.steps.data.content import FROM, emit_result
-from molecule.steps.data.stored_content import chunks_of, gathered, input_content
+from molecule.steps.data.stored_content import chunks_of, gathered
 
 COMPRESSIONS: Final = ("gzip", "zip", "bz2", "zlib")
 _GZIP_WBITS: Final = 31
@@ -34,6 +35,7 @@ _ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
             "as": Field.choice("Compression format.", COMPRESSIONS, default="gzip"),
             "name": Field.template("Name of the file inside a zip archive.", default="data"),
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         errors="`data`: the input is not a string or bytes, or the zip file name is invalid.",
         slow=True,
@@ -63,11 +65,11 @@ class DataCompress:
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._name = config.template("name")
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the compressed bytes."""
-        content = input_content(document, self._from)
+        content = self._input.read(document, context)
         chunks = chunks_of(content, context)
         if self._as != "zip":
             return emit_result(document, gathered(self._compress(chunks), content, context))

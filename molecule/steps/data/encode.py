@@ -14,8 +14,9 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
 from molecule.steps.data.content import FROM, emit_result, input_text
-from molecule.steps.data.stored_content import chunks_of, gathered, input_content
+from molecule.steps.data.stored_content import chunks_of, gathered
 
 _BYTE_ENCODERS: Final[dict[str, Callable[[bytes], str]]] = {
     "base64": lambda content: base64.b64encode(content).decode(),
@@ -50,6 +51,7 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
                 maximum=1_000,
             ),
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         errors=(
             "`data`: the input is not a string or bytes, is not a string for `html` or "
@@ -72,6 +74,7 @@ class DataEncode:
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
+        self._input = BinaryInput(config)
         self._line_length = config.integer("line_length")
         if self._line_length and (self._as != "base64" or self._line_length % 4):
             raise InvalidConfig("line_length: requires `as: base64`, and must be a multiple of 4")
@@ -79,7 +82,7 @@ class DataEncode:
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the encoded string."""
         if self._as in _BYTE_ENCODERS:
-            content = input_content(document, self._from)
+            content = self._input.read(document, context)
             if not isinstance(content, Stored):
                 return emit_result(document, self._encode(content))
             result = gathered(self._encode_all(chunks_of(content, context)), content, context)

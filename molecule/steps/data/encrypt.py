@@ -13,6 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
@@ -23,7 +24,7 @@ from molecule.steps.data.crypto_keys import (
     encryption_keys,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import input_content, load, size_of, unload
+from molecule.steps.data.stored_content import load, size_of, unload
 
 _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
 
@@ -43,6 +44,7 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
                 default="bytes",
             ).formerly("written"),
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -73,14 +75,14 @@ class DataEncrypt:
     def __init__(self, config: Config) -> None:
         self._associated = config.optional_expression("associated")
         self._as_text = config.text("encoding") == "base64"
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the plaintext and its associated data."""
-        content = input_content(document, self._from)
+        body = self._input.request_body(document)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
-            f"encrypt {size_of(content)} bytes", {"content": content, "associated": associated}
+            f"encrypt {size_of(body['content'])} bytes", {**body, "associated": associated}
         )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
@@ -98,7 +100,7 @@ class DataEncrypt:
 
         ciphertext: Any = await run_offloaded(encrypt, len(content))
         result = encode_binary(ciphertext, "base64") if self._as_text else ciphertext
-        return Reply((await unload(result, request.body["content"], call),), request.target)
+        return Reply((await unload(result, request.body["content"], call),), detail_of(request))
 
 
 def _derive_nonce(key: bytes, effect: EffectKey, *, content: bytes, associated: bytes) -> bytes:

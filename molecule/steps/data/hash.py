@@ -9,8 +9,9 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
 from molecule.steps.data.content import FROM, emit_result
-from molecule.steps.data.stored_content import chunks_of, input_content
+from molecule.steps.data.stored_content import chunks_of
 
 _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "md5"}
 
@@ -32,6 +33,7 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
                 "Encoding of the hash.", ("hex", "base64"), default="hex"
             ).formerly("written"),
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         errors="`data`: the input is not a string or bytes.",
         by_row=True,
@@ -53,12 +55,12 @@ class DataHash:
     def __init__(self, config: Config) -> None:
         self._algorithm = _ALGORITHMS[config.text("as")]
         self._hex = config.text("encoding") == "hex"
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the hash as a string."""
         hasher = hashlib.new(self._algorithm, usedforsecurity=False)
-        for chunk in chunks_of(input_content(document, self._from), context):
+        for chunk in chunks_of(self._input.read(document, context), context):
             hasher.update(chunk)
         digest = hasher.digest()
         return emit_result(

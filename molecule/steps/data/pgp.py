@@ -11,8 +11,9 @@ from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
-from molecule.steps.data.stored_content import input_content, load, size_of, unload
+from molecule.steps.data.stored_content import load, size_of, unload
 
 _ARMOR: Final = Field.boolean(
     "Output an ASCII-armored string. If false, the output is bytes.", default=True
@@ -58,7 +59,7 @@ class _PgpOperation:
 
     def __init__(self, config: Config, action: str, *options: str) -> None:
         self._action = action
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
         self._options = {name: config.anything(name) for name in options}
         self._charset = config.optional_text("charset") if "charset" in config else None
         if self._options.get("armor"):
@@ -67,8 +68,8 @@ class _PgpOperation:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the input."""
         del context
-        content = input_content(document, self._from)
-        return Request(f"{self._action} {size_of(content)} bytes", {"content": content})
+        body = self._input.request_body(document)
+        return Request(f"{self._action} {size_of(body['content'])} bytes", body)
 
     async def perform(self, client: Pgp, request: Request, call: CallContext) -> Reply:
         """Return the result as bytes, or as a string if it is armored or `charset` is set."""
@@ -77,7 +78,7 @@ class _PgpOperation:
         result: Any = await client.run(self._action, content, self._options)
         if self._charset:
             result = decode_text(result, self._charset)
-        return Reply((await unload(result, request.body["content"], call),), request.target)
+        return Reply((await unload(result, request.body["content"], call),), detail_of(request))
 
 
 @operation(
@@ -90,6 +91,7 @@ class _PgpOperation:
             "sign": Field.boolean("Also sign the content with the connection's `private_key`."),
             "armor": _ARMOR,
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -158,6 +160,7 @@ class PgpDecrypt(_PgpOperation):
             ),
             "armor": _ARMOR,
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -192,6 +195,7 @@ class PgpSign(_PgpOperation):
                 required=False,
             ),
             **_UNPACKING_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -232,4 +236,4 @@ class PgpVerify(_PgpOperation):
         call.before_send()
         options = {**self._options, "signature": request.body["signature"].hex()}
         await client.run("verify", request.body["content"], options)
-        return Reply((), request.target)
+        return Reply((), detail_of(request))

@@ -9,6 +9,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -18,7 +19,7 @@ from molecule.steps.data.crypto_keys import (
     encode_binary,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import input_content, load, size_of
+from molecule.steps.data.stored_content import load, size_of
 
 
 @operation(
@@ -28,7 +29,12 @@ from molecule.steps.data.stored_content import input_content, load, size_of
         category="data",
         search_terms=("hmac", "signature"),
         summary="Sign a string or bytes with the key of a connection.",
-        fields={"as": AS, "encoding": SIGNATURE_ENCODING, "from": FROM},
+        fields={
+            "as": AS,
+            "encoding": SIGNATURE_ENCODING,
+            "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
+        },
         effect=None,
         connection=True,
         errors=f"`data`: the input is not a string or bytes. {ERRORS}",
@@ -51,13 +57,13 @@ class DataSign:
     def __init__(self, config: Config) -> None:
         self._is_ed25519 = config.text("as") == "ed25519"
         self._encoding = config.text("encoding")
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the content to sign."""
         del context
-        content = input_content(document, self._from)
-        return Request(f"sign {size_of(content)} bytes", {"content": content})
+        body = self._input.request_body(document)
+        return Request(f"sign {size_of(body['content'])} bytes", body)
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return the encoded signature."""
@@ -70,4 +76,4 @@ class DataSign:
             return hmac.digest(client.secrets()[0], content, hashlib.sha256)
 
         signature = await run_offloaded(sign, len(content))
-        return Reply((encode_binary(signature, self._encoding),), request.target)
+        return Reply((encode_binary(signature, self._encoding),), detail_of(request))

@@ -12,6 +12,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -21,7 +22,7 @@ from molecule.steps.data.crypto_keys import (
     decode_binary,
     run_offloaded,
 )
-from molecule.steps.data.stored_content import input_content, load, size_of
+from molecule.steps.data.stored_content import load, size_of
 
 
 @operation(
@@ -38,6 +39,7 @@ from molecule.steps.data.stored_content import input_content, load, size_of
             "as": AS,
             "encoding": SIGNATURE_ENCODING,
             "from": FROM,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -63,17 +65,15 @@ class DataVerify:
         self._signature = config.expression("signature")
         self._is_ed25519 = config.text("as") == "ed25519"
         self._encoding = config.text("encoding")
-        self._from = config.texts("from")
+        self._input = BinaryInput(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the signed content and its signature."""
-        content = input_content(document, self._from)
+        body = self._input.request_body(document)
         value = self._signature.value(document, context.names)
         # Treat a missing signature as invalid, so that a catch for `bad_signature` handles it too.
         signature = value if isinstance(value, str) else ""
-        return Request(
-            f"verify {size_of(content)} bytes", {"content": content, "signature": signature}
-        )
+        return Request(f"verify {size_of(body['content'])} bytes", {**body, "signature": signature})
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
         """Return an empty reply if the signature is valid; otherwise raise `StepError`."""
@@ -86,7 +86,7 @@ class DataVerify:
         check = _verify_ed25519 if self._is_ed25519 else _verify_hmac
         if not await run_offloaded(lambda: check(client, content, signature), len(content)):
             raise _signature_error("it does not match the key or the content")
-        return Reply((), request.target)
+        return Reply((), detail_of(request))
 
 
 def _verify_hmac(client: Keys, content: bytes, signature: bytes) -> bool:

@@ -35,7 +35,7 @@ def a_trigger(batch_rows: int = Limits().batch_rows, **fields: str) -> Trigger:
     }
     body = "\n".join(f"  {name}: {value}" for name, value in wanted.items())
     text = (
-        f"molecule: 1\nprocess: late\ntrigger:\n  type: file.watch\n  connection: inbox\n{body}\n"
+        f"molecule: 2\nprocess: late\ntrigger:\n  type: file.watch\n  connection: inbox\n{body}\n"
         "steps: [{id: a, type: stop}]\n"
     )
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(batch_rows=batch_rows))

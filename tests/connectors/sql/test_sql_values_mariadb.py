@@ -11,6 +11,7 @@ from tests.connectors import mariadb_server
 from tests.connectors.consuming import a_trigger
 from tests.connectors.mariadb_server import IS_MYSQL
 from tests.connectors.sql_steps import execute, opened, query, refused, step
+from tests.fakes.loads import Load
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -214,3 +215,22 @@ async def test_a_missing_grant_names_the_table_and_its_definition(limited, run):
         "denied.*`CREATE TABLE IF NOT EXISTS molecule_effects", ErrorClass.PERMANENT
     ):
         await step(limited, "insert", {"id": 1}, table="t", exactly_once=True)
+
+
+@pytest.mark.parametrize("count", [2, 300])
+@pytest.mark.parametrize(
+    "write",
+    [
+        "sql.insert, table: t",
+        "sql.execute, statement: 'INSERT INTO t VALUES (:day, :c)', parameters: {day: day, c: c}",
+    ],
+)
+async def test_version_2_refuses_an_ambiguous_date_but_no_text(client, server, run, write, count):
+    await run("CREATE TABLE t (day date, c text)")
+    rows = [{"day": day, "c": "03-04-26"} for day in ["2026-04-03"] * count + ["03-04-26"]]
+    write = f"{{id: w, connection: db, on_error: dead_letter, type: {write}}}"
+    steps = f"steps: [{{id: s, type: split, path: rows}}, {write}]"
+    load = Load(steps, {"db": ("sql", mariadb_server.settings(server))}, {"rows": rows})
+    ((_, _, error),) = (await load.outcome()).dead_letters
+    assert "day: the date '03-04-26' can be read in two ways" in error
+    assert await query(client, "SELECT * FROM t") == rows[:-1]

@@ -97,9 +97,13 @@ _RUNS_AGAIN: Final = (
     f"{_ADVICE}"
 )
 _DUPLICATE: Final = (
-    "was not processed and moves to the `failed` folder, because it is a duplicate of an earlier "
+    "was not processed and {}, because it is a duplicate of an earlier "
     "file; to process a file that restores earlier data, set `if_duplicate: run`"
 )
+_DUPLICATE_WARNINGS: Final = {
+    "set_aside": _DUPLICATE.format("moves to the `failed` folder"),
+    "warn": _DUPLICATE.format("counts as completed"),
+}
 _UNREADABLE: Final = (
     "moved to the `failed` folder, because it is unreadable or has only bad records; its dead "
     "letters give the reasons"
@@ -140,8 +144,8 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Handling of a file with the same content as an earlier one within the `dedup_window`. "
         "`run` processes it if its name or modification time differs. `skip` treats it as "
         "completed. `set_aside` does that only if it repeats the latest file, and otherwise "
-        "moves it to the `failed` folder with a warning.",
-        ("set_aside", "skip", "run"),
+        "moves it to the `failed` folder with a warning. `warn` is `skip` with that warning.",
+        ("set_aside", "warn", "skip", "run"),
         default="set_aside",
     ),
     "every": Field.duration("Polling interval.", default="1s"),
@@ -488,9 +492,14 @@ class FileTrigger(ABC):
             await context.submit((), reading.record(closed=True))
         elif context.duplicate_count == duplicates_before or (await context.group(group)).accepted:
             watch.latest = file.digest
-        elif self._if_duplicate == "set_aside" and not await self._repeats_latest(watch, file):
-            watch.set_aside.add(file.digest)
-            context.report_warning(f"{file.display_name}: {_DUPLICATE}")
+        elif self._if_duplicate in _DUPLICATE_WARNINGS and not await self._repeats_latest(
+            watch, file
+        ):
+            if self._if_duplicate == "set_aside":
+                watch.set_aside.add(file.digest)
+            context.report_warning(
+                f"{file.display_name}: {_DUPLICATE_WARNINGS[self._if_duplicate]}"
+            )
         return True
 
     async def _repeats_latest(self, watch: _Watch, file: StableFile) -> bool:

@@ -31,7 +31,7 @@ class TableWrite:
     match_fields: Sequence[str] = ()
     ignores: bool = False
     """Whether fields without a column are left out."""
-    may_round: bool = False
+    rounding: str = "fail"
     json_columns: Collection[str] = ()
     """Columns that were created for JSON, which MariaDB and SQLite treat much like text."""
     notes: Sequence[str] = ()
@@ -65,11 +65,12 @@ class TableWrite:
         """Return one row by column, converted for the writer unless `convert` is given."""
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
-            value, limit = row[source], self._limit(name)
+            value = row[source]
             if is_unmarked_base64(value) and self._holds_bytes(name):
                 self._warn_of_base64(name)
             if source in types and self._holds_json(name):
                 value = _copied_json(name, value, types[source])
+            limit = self._limit(name, value)
             if limit is not None and (error := limit.error(name, value)):
                 raise error
             if name in self.json_columns:
@@ -85,7 +86,7 @@ class TableWrite:
         refused: Refusals = {}
 
         def convert(name: str, column: Column) -> Column:
-            if limit := self._limit(name):
+            if limit := self._limit(name, column):
                 refused.update(limit.errors(name, column) | refused)
             if name in self.json_columns:
                 as_json = partial(_as_json, name)
@@ -174,8 +175,20 @@ class TableWrite:
         message = f"{name}: the table has no such column; {fix}"
         return data_error(message, field=name, column=name, cause=FailureCause.MISSING_COLUMN)
 
-    def _limit(self, name: str) -> Precision | None:
-        return None if self.may_round else self.writer.precision_of(self.writer.columns[name])
+    def _limit(self, name: str, written: Any) -> Precision | None:
+        """Return the limit to enforce on a value or a `Column`, and warn of permitted rounding."""
+        if self.rounding == "allow":
+            return None
+        limit = self.writer.precision_of(self.writer.columns[name])
+        if limit is None or self.rounding == "fail":
+            return limit
+        if not limit.is_exceeded_by(written):
+            return None
+        self._warnings[name] = (
+            f"warning: the column {name} of type {limit.label} rounded or truncated a value; set "
+            "`rounding` to `allow` or `fail`"
+        )
+        return limit.with_rounding
 
 
 def _as_json(name: str, value: Any) -> str | None:

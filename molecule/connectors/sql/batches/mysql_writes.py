@@ -73,7 +73,7 @@ class MysqlWriter(TableWriter):
         if self.columns[name].startswith("decimal") and tables.all_match(column, _DECIMAL):
             return lambda digits: digits and Decimal(digits)
         ready = {Kind.INTEGER: _INTEGER_TYPES, Kind.TEXT: _TEXT_TYPES}.get(column.kind, ())
-        is_date = self.columns[name] == "date" and tables.all_match(column, rb"[-0-9]++")
+        is_date = self.columns[name] == "date" and tables.all_match(column, rb"[0-9]{4}[-0-9]++")
         return (
             None
             if is_date or self.columns[name].startswith(ready)

@@ -10,8 +10,8 @@ from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
-from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.interception import Interception
+from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import modifiers
 from molecule.connectors.sql.rows import table_clause
 from molecule.connectors.sql.schema import precision
@@ -119,7 +119,7 @@ class TableWriter:
     async def parameter_rows(self, statement: Statement, rows: Rows) -> Sequence[Mapping[str, Any]]:
         """Return the parameters of each row, for a writer that calls the driver itself."""
         values = await tables.computed(len(rows), rows.values)
-        return await with_bytes(self.dialect, self.connection, statement, values)
+        return await fit_parameters(self.dialect, self.connection, statement, values)
 
     async def execute_row(self, statement: Statement, values: Mapping[str, Any]) -> int:
         """Run a statement once, and return the number of changed rows."""

@@ -54,8 +54,8 @@ FIELDS: Final = {
     ),
     "rounding": Field.choice(
         "How to treat a decimal, float or time that is more precise than its column: `fail` the "
-        "document, or `allow` the column to round it.",
-        ("fail", "allow"),
+        "document, or `allow` the column to round it. `warn` allows it with a warning.",
+        ("fail", "warn", "allow"),
         default="fail",
     ),
 }
@@ -80,7 +80,7 @@ class TargetTable:
     key: Sequence[str] = ()
     creates: bool = False
     new_columns: str = "fail"
-    may_round: bool = False
+    rounding: str = "fail"
 
     @classmethod
     def of(cls, config: Config, key: Sequence[str] = ()) -> "TargetTable":
@@ -90,7 +90,7 @@ class TargetTable:
             tuple(dict.fromkeys(key)),
             config.boolean("create"),
             config.text("new_columns"),
-            config.text("rounding") == "allow",
+            config.text("rounding"),
         )
 
     @asynccontextmanager
@@ -124,7 +124,7 @@ class TargetTable:
             WRITERS[type(client.dialect)](client.dialect, connection, self.name, plan.columns),
             self.key,
             self.new_columns == "ignore",
-            self.may_round,
+            self.rounding,
             [name for name, own in plan.own.items() if own.name is Guess.JSON],
             notes,
         )

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from molecule.connectors.sql.dialects import first_rows
 from molecule.connectors.sql.dialects.base import Dialect, ServerSettings, is_writing
-from molecule.connectors.sql.dialects.binary_parameters import with_bytes
+from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
@@ -30,7 +30,7 @@ class ServerDialect(Dialect):
         limit: int | None = None,
     ) -> first_rows.Result:
         """Run a statement. The server converts strings to the types that it expects."""
-        (values,) = await with_bytes(self, connection, statement, [values])
+        (values,) = await fit_parameters(self, connection, statement, [values])
         converted = statement_values(values, exact_fractions=is_writing(connection))
         return await first_rows.execute(connection, statement.render(), converted, limit)
 

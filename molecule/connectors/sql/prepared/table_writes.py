@@ -204,4 +204,4 @@ class _Write:
     def _fitting(self, session: Session, columns: Mapping[str, PostgresqlType]) -> TableWrite:
         table = self.table
         writer = PostgresqlWriter(session.dialect, session.connection, table.name, columns)
-        return TableWrite(writer, table.key, table.new_columns == "ignore", table.may_round)
+        return TableWrite(writer, table.key, table.new_columns == "ignore", table.rounding)

@@ -42,6 +42,14 @@ class Precision:
     may_lose: Callable[[Column], bool]
     """A quick test, which returns False only if all values fit."""
     cause: FailureCause = FailureCause.LOSS
+    with_rounding: "Precision | None" = None
+    """The limit that remains if the column may round."""
+
+    def is_exceeded_by(self, written: Any) -> bool:
+        """Return whether a value, or any value of a `Column`, does not fit."""
+        if isinstance(written, Column):
+            return self.may_lose(written) and self.is_exceeded_by(written.values)
+        return self.error("", written) is not None
 
     def error(self, name: str, value: Any) -> StepError | None:
         """Return the error for a value that does not fit, or for such an element of an array."""
@@ -82,9 +90,19 @@ def decimal(label: str, scale: int, digits: int | None = None) -> Precision:
         places = _significant_digits(number) - number.adjusted() - 1
         return ("would be rounded in", _ROUND) if places > scale else None
 
+    def overflow(value: Any) -> tuple[str, str] | None:
+        number = _number(value)
+        is_too_large = number and digits is not None and number.adjusted() >= digits - scale
+        return _OVERFLOW if is_too_large else None
+
     too_large = () if digits is None else (b"9" * (digits - scale + 1),)
     too_fine = b"." + b"9" * (scale + 1) if scale >= 0 else b"9"
-    return Precision(label, loss, _contains(too_fine, b"9e", b".e", *too_large))
+    return Precision(
+        label,
+        loss,
+        _contains(too_fine, b"9e", b".e", *too_large),
+        with_rounding=Precision(label, overflow, _contains(b"9e", b".e", *too_large)),
+    )
 
 
 @cache
@@ -165,7 +183,11 @@ def text(label: str, length: int, *, is_padded: bool) -> Precision:
             return True
         return max(map(len, filter(None, column.values)), default=0) > length
 
-    return Precision(label, loss, may_lose, FailureCause.TOO_LONG)
+    if is_padded:
+        trimmed = Precision(label, loss, may_lose, FailureCause.TOO_LONG)
+    else:
+        trimmed = text(label, length, is_padded=True)
+    return Precision(label, loss, may_lose, FailureCause.TOO_LONG, trimmed)
 
 
 def _number(value: Any) -> Decimal | None:

@@ -26,7 +26,7 @@ from molecule.connectors.sql.dialects.postgresql.parameters import parameter_tex
 from molecule.connectors.sql.dialects.postgresql.values import (
     INTEGER_TYPES,
     as_text,
-    may_have_offsets,
+    takes_as_written,
 )
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
@@ -337,7 +337,7 @@ class PostgresqlWriter(TableWriter):
         types, refused = await self.dialect.parameter_types(self.connection, statement), Refusals()
 
         def convert(name: str, column: Column) -> Column:
-            if column.kind is Kind.TEXT and not types[name].is_json:
+            if column.kind is Kind.TEXT and takes_as_written(column, types[name]):
                 return Column(column.values, Kind.TEXT)
             to_text = partial(parameter_text, name, type_=types[name])
             return Column(tables.converted_values(json_nulls.cells_of(column), to_text, refused))
@@ -420,7 +420,7 @@ def _keys(column: Column, *, is_integer: bool) -> list[Any]:
 
 def _is_ready(column: Column, type_: PostgresqlType) -> bool:
     if column.kind is Kind.TEXT:
-        return not (type_.is_json or (type_.name == "timestamp" and may_have_offsets(column)))
+        return takes_as_written(column, type_)
     if type_.name not in _DIGITS_AS_WRITTEN:
         return column.kind is Kind.INTEGER and type_.name in INTEGER_TYPES
     if type_.name in ("text", "varchar"):  # JSON and `str` spell small floats differently.

@@ -22,7 +22,6 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
-from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql import routines, statements
@@ -30,6 +29,7 @@ from molecule.connectors.sql.dialects.mysql.driver import connect
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON, column_value, to_utc
 from molecule.connectors.sql.dialects.server import ServerDialect
 from molecule.connectors.sql.dialects.subqueries import Subquery
+from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.outbound_guard import OutboundGuard
@@ -270,7 +270,7 @@ class Mysql(ServerDialect):
         limit: int | None = None,
     ) -> first_rows.Result:
         """Run a statement. A write fails if the server misreads a parameter."""
-        (values,) = await with_bytes(self, connection, statement, [values])
+        (values,) = await fit_parameters(self, connection, statement, [values])
         converted = statement_values(values, exact_fractions=is_writing(connection))
         return await statements.run_statement(connection, statement, converted, limit)
 

@@ -9,6 +9,7 @@ import re
 import struct
 from typing import Any, Final
 
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.connectors.sql.dialects.value_conversion import json_text, modifiers, to_number
 from molecule.connectors.sql.encoded_bytes import restore_bytes
@@ -44,6 +45,8 @@ def column_value(name: str, value: Any, declared: str) -> Any:
         )
     if isinstance(value, bool):
         return "true" if value else "false"
+    if kind == "date" or kind in _TIMESTAMP_TYPES:
+        time_rules.check_date(name, str(value))
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):
         return to_utc(value, modifiers(declared)[0] or 0)
     if kind == "date" and (day := _DAY_OF_TIMESTAMP.fullmatch(str(value))):

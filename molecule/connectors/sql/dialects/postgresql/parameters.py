@@ -22,6 +22,7 @@ from molecule.connectors.sql.dialects.postgresql.values import as_text
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
+from molecule.model.runtime.failure_causes import FailureCause
 
 if TYPE_CHECKING:
     from sqlalchemy import CursorResult
@@ -189,6 +190,8 @@ def parameter_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
     try:
         return as_text(name, value, type_)
     except StepError as error:
+        if error.facts.get("cause") == FailureCause.BAD_DATE:
+            raise
         is_misplaced_list = isinstance(value, list) and type_.element is None
         fix = f"= ANY(:{name})" if is_misplaced_list else f"CAST(:{name} AS type)"
         raise data_error(

@@ -4,6 +4,7 @@ import re
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.value_conversion import (
     excerpt,
@@ -20,6 +21,10 @@ from molecule.model.encoding.json_nulls import JSON_NULL
 from molecule.model.runtime.failure_causes import FailureCause
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
+_DATE_TYPES: Final = frozenset(
+    {"date", "timestamp", "timestamptz", "daterange", "tsrange", "tstzrange"}
+    | {"datemultirange", "tsmultirange", "tstzmultirange"}
+)
 _LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
 """The types that are written as lists of numbers, and how deeply those lists are nested."""
 _WITH_OFFSET: Final = re.compile(
@@ -51,7 +56,7 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
         case list() if type_.element is not None:
             return _array_text(name, value, type_.element)
         case list() if type_.is_multirange and all(isinstance(each, str) for each in value):
-            return "{" + ",".join(value) + "}"
+            return _scalar_text(name, "{" + ",".join(value) + "}", type_)
         case list() if type_.name in _LIST_DEPTHS:
             text = _coordinates_text(name, value, type_)
             return "{" + text[1:-1] + "}" if type_.name == "line" else text
@@ -74,18 +79,24 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
+    if (type_.element or type_).name in _DATE_TYPES:
+        time_rules.check_date(name, text)
     return _in_utc(name, text) if type_.name == "timestamp" else text
 
 
-def may_have_offsets(column: Column) -> bool:
-    """Return False if no string of a column ends in an offset from UTC."""
-    return _OFFSET_AT_END.search(column.json) is not None
+def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
+    """Return whether a column of strings can be sent without `as_text`."""
+    if type_.is_json or (type_.name == "timestamp" and _OFFSET_AT_END.search(column.json)):
+        return False
+    return (type_.element or type_).name not in _DATE_TYPES or not time_rules.needs_date_check(
+        column
+    )
 
 
 def _in_utc(name: str, text: str) -> str:
     """Apply a timestamp's offset, which PostgreSQL would ignore. All fractional digits are kept."""
     match = _WITH_OFFSET.fullmatch(text.strip())
-    if match is None or not match[4].strip("0:"):
+    if match is None or not match[4].strip("0:") or not time_rules.applies_offset(name):
         return text
     local, fraction, sign, offset = match.groups("")
     try:

@@ -18,9 +18,9 @@ from molecule.connectors.sql.dialects.base import (
     statement_error,
     transient_error,
 )
-from molecule.connectors.sql.dialects.binary_parameters import with_bytes
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
+from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import (
     INT64,
     excerpt,
@@ -187,7 +187,7 @@ class Sqlite(Dialect):
         limit: int | None = None,
     ) -> first_rows.Result:
         """Run a statement with its parameters."""
-        (values,) = await with_bytes(self, connection, statement, [values])
+        (values,) = await fit_parameters(self, connection, statement, [values])
         return await first_rows.execute(connection, statement.render(), parameters(values), limit)
 
     async def call(

@@ -1,12 +1,14 @@
 """Send bytes for the placeholders of binary columns, in databases that report no parameter types.
 
 Any other placeholder receives bytes as base64 text, which a text column or a function may expect.
+The placeholders of date columns are found in the same way, to check them for ambiguous dates.
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.encoded_bytes import EncodedBytes, restore_bytes
 from molecule.connectors.sql.statement import Statement
@@ -35,36 +37,73 @@ _INSERT: Final = re.compile(
 )
 _LIST_TOKEN: Final = re.compile(rf":?{_NAME}|\S")
 _Tables = Mapping[str, Mapping[str, bool]]
-"""Whether each column of each table is binary."""
+"""Whether each column of each table has the wanted type."""
+_DATE_TYPES: Final = ("date", "timestamp", "smalldatetime")
 
 
-async def with_bytes(
+async def fit_parameters(
     dialect: Dialect,
     connection: "AsyncConnection",
     statement: Statement,
     rows: Sequence[Mapping[str, Any]],
 ) -> Sequence[Mapping[str, Any]]:
-    """Return rows of parameters with bytes in place of the base64 strings for binary columns."""
+    """Return rows of parameters with bytes in place of the base64 strings for binary columns.
+
+    Raises a data error for a date that the step's `ambiguous_dates` refuses.
+    """
+    await _check_dates(dialect, connection, statement, rows)
     if not any(EncodedBytes in map(type, row.values()) for row in rows):
         return rows
-    sql = statement.without_literals()
-    names = dict.fromkeys(map(_unquoted, _TABLE.findall(sql)))
-    tables = {name: await _columns(dialect, connection, name) for name in names}
-    binary = binary_placeholders(sql, tables)
+    binary = await _placeholders_of(dialect, connection, statement, dialect.is_binary_type)
     return [{**row, **{name: restore_bytes(row[name]) for name in binary}} for row in rows]
 
 
-def binary_placeholders(sql: str, tables: _Tables) -> set[str]:
-    """Return the placeholders that are stored in or compared with binary columns, and no others."""
+async def _check_dates(
+    dialect: Dialect,
+    connection: "AsyncConnection",
+    statement: Statement,
+    rows: Sequence[Mapping[str, Any]],
+) -> None:
+    if not time_rules.checks_dates():
+        return
+    suspects = {
+        name: value
+        for row in rows
+        for name, value in row.items()
+        if isinstance(value, str) and value[:1].isdigit() and time_rules.find_ambiguous_date(value)
+    }
+    # SQLite stores and compares a date as the string that it is.
+    if suspects and connection.dialect.name != "sqlite":
+        dates = await _placeholders_of(
+            dialect, connection, statement, lambda declared: declared.startswith(_DATE_TYPES)
+        )
+        for name in sorted(dates & suspects.keys()):
+            time_rules.check_date(name, suspects[name])
+
+
+async def _placeholders_of(
+    dialect: Dialect,
+    connection: "AsyncConnection",
+    statement: Statement,
+    is_wanted: Callable[[str], bool],
+) -> set[str]:
+    sql = statement.without_literals()
+    names = dict.fromkeys(map(_unquoted, _TABLE.findall(sql)))
+    tables = {name: await _columns(dialect, connection, name, is_wanted) for name in names}
+    return wanted_placeholders(sql, tables)
+
+
+def wanted_placeholders(sql: str, tables: _Tables) -> set[str]:
+    """Return the placeholders that are stored in or compared with wanted columns, and no others."""
     uses: dict[str, set[bool]] = {}
     for placeholder, column in (*_compared(sql), *_inserted(sql, tables)):
         uses.setdefault(placeholder, set()).update(
-            is_binary
+            is_wanted
             for columns in tables.values()
-            for name, is_binary in columns.items()
+            for name, is_wanted in columns.items()
             if name.lower() == _unquoted(column).lower()
         )
-    return {placeholder for placeholder, are_binary in uses.items() if are_binary == {True}}
+    return {placeholder for placeholder, are_wanted in uses.items() if are_wanted == {True}}
 
 
 def _compared(sql: str) -> Iterator[tuple[str, str]]:
@@ -93,7 +132,7 @@ def _inserted(sql: str, tables: _Tables) -> Iterator[tuple[str, str]]:
 
 
 async def _columns(
-    dialect: Dialect, connection: "AsyncConnection", table: str
+    dialect: Dialect, connection: "AsyncConnection", table: str, is_wanted: Callable[[str], bool]
 ) -> Mapping[str, bool]:
     from sqlalchemy import exc
 
@@ -103,7 +142,7 @@ async def _columns(
         if dialect.classify_error(error, committing=False).error_class is not ErrorClass.PERMANENT:
             raise
         return {}  # The name is not a table, as in `EXTRACT(YEAR FROM orders.day)`.
-    return {name: dialect.is_binary_type(str(declared)) for name, declared in columns.items()}
+    return {name: is_wanted(str(declared)) for name, declared in columns.items()}
 
 
 def _unquoted(name: str) -> str:

@@ -1,0 +1,130 @@
+"""Apply a step's settings for the dates and times that a database would interpret by itself.
+
+Only a dialect knows that a string is a date, and all steps of a connection share that dialect. The
+settings therefore reach it in a context variable, for the duration of one call.
+"""
+
+import re
+from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
+from dataclasses import dataclass, replace
+from functools import wraps
+from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar
+
+from molecule.component.config import Config
+from molecule.component.contract import Reply
+from molecule.component.spec import Field
+from molecule.expression.expression import data_error
+from molecule.model.encoding.columns import Column
+from molecule.model.runtime.failure_causes import FailureCause
+
+FIELDS: Final = {
+    "ambiguous_dates": Field.choice(
+        "How to treat a [date with two readings](databases.md#ambiguous-dates), such as "
+        "`03/04/2026`: `fail` the document, or `allow` the database to choose. `warn` allows it "
+        "with a warning.",
+        ("fail", "warn", "allow"),
+        default="fail",
+    ),
+    "time_offsets": Field.choice(
+        "How PostgreSQL's `timestamp` receives a [time with an offset](databases.md#time-zones): "
+        "convert it to `utc`, or `drop` the offset. `warn` drops it with a warning.",
+        ("utc", "warn", "drop"),
+        default="utc",
+    ),
+}
+_LEADING_YEAR: Final = re.compile(r"\s*\d{4}\D")
+_SHORT_PARTS: Final = re.compile(
+    r"(?<![\d:./+-])(\d\d?)([-/. ]) ?(\d\d?)\2 ?(\d{4}|\d\d?)(?![\d:])"
+)
+_MONTHS: Final = range(1, 13)
+_WITHOUT_LEADING_YEAR: Final = re.compile(rb'"(?![,\]]|\d{4}-)')
+
+
+@dataclass(frozen=True, slots=True)
+class TimeRules:
+    """The `FIELDS` of a step."""
+
+    ambiguous_dates: str
+    time_offsets: str
+
+    @classmethod
+    def of(cls, config: Config) -> Self:
+        return cls(config.text("ambiguous_dates"), config.text("time_offsets"))
+
+
+class _HasRules(Protocol):
+    time_rules: TimeRules
+
+
+_Step = TypeVar("_Step", bound=_HasRules)
+_Arguments = ParamSpec("_Arguments")
+_OUTSIDE_STEPS: Final = TimeRules("allow", "utc")
+"""Triggers and replication pass only values that the database has returned."""
+_RULES: Final = ContextVar("time_rules", default=_OUTSIDE_STEPS)
+_WARNINGS: Final = ContextVar[set[str]]("time_warnings")
+
+
+def with_time_rules(
+    perform: Callable[Concatenate[_Step, _Arguments], Coroutine[Any, Any, Reply]],
+) -> Callable[Concatenate[_Step, _Arguments], Coroutine[Any, Any, Reply]]:
+    """Decorate a step's method, so that it follows the step's rules and reports their warnings."""
+
+    @wraps(perform)
+    async def follow(step: _Step, /, *args: _Arguments.args, **kwargs: _Arguments.kwargs) -> Reply:
+        warnings: set[str] = set()
+        rules_token, warnings_token = _RULES.set(step.time_rules), _WARNINGS.set(warnings)
+        try:
+            reply = await perform(step, *args, **kwargs)
+        finally:
+            _RULES.reset(rules_token)
+            _WARNINGS.reset(warnings_token)
+        if not warnings:
+            return reply
+        return replace(reply, detail="; ".join(filter(None, (reply.detail, *sorted(warnings)))))
+
+    return follow
+
+
+def applies_offset(name: str) -> bool:
+    """Return whether a field's offset is converted to UTC instead of being dropped."""
+    rule = _RULES.get().time_offsets
+    if rule == "warn":
+        _WARNINGS.get().add(
+            f"warning: {name} lost its offset from UTC in a timestamp without a time zone; set "
+            "`time_offsets` to `utc` or `drop`"
+        )
+    return rule == "utc"
+
+
+def find_ambiguous_date(text: str) -> str:
+    """Return the first date in a string whose parts have no certain order, or an empty string."""
+    for match in () if _LEADING_YEAR.match(text) else _SHORT_PARTS.finditer(text):
+        first, second, has_short_year = int(match[1]), int(match[3]), len(match[4]) < len("YYYY")
+        if has_short_year or (first != second and first in _MONTHS and second in _MONTHS):
+            return match[0]
+    return ""
+
+
+def checks_dates() -> bool:
+    """Return whether `check_date` can fail or warn."""
+    return _RULES.get().ambiguous_dates != "allow"
+
+
+def needs_date_check(column: Column) -> bool:
+    """Return False if `check_date` would certainly pass every string of a column."""
+    return checks_dates() and _WITHOUT_LEADING_YEAR.search(column.json) is not None
+
+
+def check_date(name: str, text: str) -> None:
+    """Raise a data error, or warn, if the database would have to guess the order of a date."""
+    if not checks_dates() or not (date := find_ambiguous_date(text)):
+        return
+    fix = (
+        "convert it to YYYY-MM-DD, by declaring its format in the file's `layout` or with "
+        "`$instant`, or set `ambiguous_dates: allow`"
+    )
+    if _RULES.get().ambiguous_dates == "fail":
+        message = f"{name}: the date {date!r} can be read in two ways; {fix}"
+        raise data_error(message, field=name, cause=FailureCause.BAD_DATE)
+    _WARNINGS.get().add(f"warning: {name} has a date that can be read in two ways; {fix}")
