@@ -19,6 +19,7 @@ from cyclopts.exceptions import CycloptsError, MissingArgumentError
 from molecule import __version__
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_error
 from molecule.client.errors import ContextError
+from molecule.model import error_text
 from molecule.model.errors import MoleculeError
 
 _LOCAL: Final = Group.create_ordered("Local commands")
@@ -382,25 +383,41 @@ def _run(tokens: list[str]) -> int:
         check_ansible_conflict()
         result = app(tokens, exit_on_error=False, print_error=False)
         sys.stdout.flush()
-    except Failure as failure:
-        return _report_failure(failure)
-    except ContextError as error:
-        return _report_failure(from_context_error(error))
-    except CycloptsError as error:
-        return _report_failure(_usage_failure(error, tokens))
-    except MoleculeError as error:
-        return _report_failure(from_error(error))
     except KeyboardInterrupt:
         print("stopped", file=sys.stderr)
         return ExitCode.INTERRUPTED
     except BrokenPipeError:
         # The reader closed the pipe, as `head` does.
         return ExitCode.DONE
-    except OSError as error:
-        return _report_failure(_os_failure(error, tokens))
-    except Exception as error:  # noqa: BLE001 - report our own bug as a message
-        return _report_failure(_unexpected_failure(error, tokens))
+    except SystemExit:
+        raise
+    except BaseException as error:  # noqa: BLE001 - a broken invariant is not an `Exception`
+        return max(map(_report_failure, _failures(error, tokens)))
     return int(result) if isinstance(result, int) else ExitCode.DONE
+
+
+def _failures(error: BaseException, tokens: Sequence[str]) -> list[Failure]:
+    """Explain an error. A task group wraps its tasks' errors, which does not make them bugs."""
+    explained = [_expected_failure(leaf, tokens) for leaf in error_text.leaf_errors(error)]
+    failures = list({each.text(): each for each in explained if each is not None}.values())
+    if None in explained:
+        failures.append(_unexpected_failure(error, tokens))
+    return failures
+
+
+def _expected_failure(error: BaseException, tokens: Sequence[str]) -> Failure | None:
+    match error:
+        case Failure():
+            return error
+        case ContextError():
+            return from_context_error(error)
+        case CycloptsError():
+            return _usage_failure(error, tokens)
+        case MoleculeError():
+            return from_error(error)
+        case OSError():
+            return _os_failure(error, tokens)
+    return None
 
 
 def check_ansible_conflict(
@@ -497,21 +514,15 @@ def _command_name(tokens: Sequence[str]) -> str:
     return " ".join(["molecule", *tokens[:2]])
 
 
-def _unexpected_failure(error: Exception, tokens: Sequence[str]) -> Failure:
+def _unexpected_failure(error: BaseException, tokens: Sequence[str]) -> Failure:
+    from molecule.cli.client import internal_errors
+
     for token in tokens:
         # Bytes that are not UTF-8 arrive as lone surrogates, which cannot be sent.
         if any("\ud800" <= character <= "\udfff" for character in token):
             raw = os.fsencode(token)
             return Failure(f"{raw!r} is not valid UTF-8", code=ExitCode.WRONG_USAGE)
-    if os.environ.get("MOLECULE_DEBUG"):
-        import traceback
-
-        traceback.print_exception(error)
-    return Failure(
-        f"{_command_name(tokens)} failed unexpectedly",
-        why=f"{type(error).__name__}: {error}",
-        hint="rerun it with MOLECULE_DEBUG=1 and report the output as a bug",
-    )
+    return internal_errors.from_exception(f"{_command_name(tokens)} failed unexpectedly", error)
 
 
 if __name__ == "__main__":

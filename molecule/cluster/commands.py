@@ -132,7 +132,7 @@ def apply_command(state: ClusterState, command: wire.Command, changes: Changes) 
         if changes.dirty.count != marks_before or len(changes.timeline) != events_before:
             raise StopNode(f"a command failed after it was partially applied: {error!r}") from error
         facts = {"kind": str(command.WhichOneof("kind")), "error": repr(error)}
-        changes.alarms.append(Alarm("apply_failed", facts))
+        changes.alarms.append(Alarm("apply_failed", facts, cause=error))
         return Rejected("internal")
 
 

@@ -99,6 +99,15 @@ def exception_chain(error: BaseException) -> Iterator[BaseException]:
         queue += [item for item in wrapped if isinstance(item, BaseException)]
 
 
+def leaf_errors(error: BaseException) -> Iterator[BaseException]:
+    """Yield the individual errors of an exception group at any depth, or else the error itself."""
+    if isinstance(error, BaseExceptionGroup):
+        for inner in error.exceptions:
+            yield from leaf_errors(inner)
+    else:
+        yield error
+
+
 def _describe_builtin(error: BaseException, text: str) -> str:
     match error:
         case UnicodeDecodeError():

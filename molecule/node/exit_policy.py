@@ -6,11 +6,11 @@ damaged. A missing network address or a lack of memory during startup may also b
 """
 
 import sys
-from collections.abc import Iterator
 from typing import Final
 
 import structlog
 
+from molecule.model import error_text
 from molecule.model.errors import (
     DamagedData,
     DiskFailed,
@@ -30,7 +30,7 @@ _DISK_ERRORS: Final = (DiskFailed, StorageFull)
 
 def needs_operator(node: str, error: BaseException) -> bool:
     """Report the error, and return whether a restart would fail in the same way."""
-    leaves = list(_leaves(error))
+    leaves = list(error_text.leaf_errors(error))
     if all(isinstance(leaf, PERMANENT_ERRORS) and not _is_transient(leaf) for leaf in leaves):
         for leaf in leaves:
             print_error(node, leaf)
@@ -41,7 +41,7 @@ def needs_operator(node: str, error: BaseException) -> bool:
 
 def log_failure(error: BaseException) -> None:
     """Log an error that a restart may fix. Disk and resource errors get no traceback."""
-    leaves = list(_leaves(error))
+    leaves = list(error_text.leaf_errors(error))
     if all(map(_is_transient, leaves)):
         is_disk = all(isinstance(leaf, _DISK_ERRORS) for leaf in leaves)
         reason = "; ".join(str(leaf) for leaf in leaves)
@@ -59,12 +59,3 @@ def _is_transient(error: BaseException) -> bool:
     return isinstance(error, (*_DISK_ERRORS, VaultUnavailable)) or (
         isinstance(error, MoleculeError) and resource_shortages.is_transient(error)
     )
-
-
-def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """Yield the individual errors of an exception group, at any depth."""
-    if isinstance(error, BaseExceptionGroup):
-        for inner in error.exceptions:
-            yield from _leaves(inner)
-    else:
-        yield error

@@ -18,6 +18,8 @@ from typing import Any, Final, Literal
 import structlog
 from structlog.typing import EventDict
 
+from molecule.model.errors import MoleculeError
+
 LogFormat = Literal["json", "text"]
 
 _LEVELS: Final = {
@@ -220,6 +222,11 @@ def set_process_levels(levels: Mapping[str, str]) -> None:
 def withhold_data() -> None:
     """Omit free text and exception messages, which can quote payloads, from all further lines."""
     _STATE.withholds_data = True
+
+
+def if_unexpected(error: BaseException) -> BaseException | None:
+    """Return the error for `exc_info` if it may be a bug. An outage needs no traceback."""
+    return None if isinstance(error, MoleculeError | OSError) else error
 
 
 def is_debug_enabled(environment: str, process: str) -> bool:

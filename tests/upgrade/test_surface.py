@@ -53,7 +53,12 @@ REMOVALS = (
         "    depth_max:",
         "setting: limits.call_depth_max",
     ),
-    ("molecule/cli/main.py", '"MOLECULE_DEBUG"', '"DEBUG"', "environment variable: MOLECULE_DEBUG"),
+    (
+        "molecule/cli/client/internal_errors.py",
+        '"MOLECULE_DEBUG"',
+        '"DEBUG"',
+        "environment variable: MOLECULE_DEBUG",
+    ),
     (
         "molecule/api/metrics.py",
         '("door", "method"',

@@ -4,8 +4,6 @@ The cases run in a `molecule.rehearsal` subprocess, and this module prints the r
 """
 
 import base64
-import subprocess
-import sys
 from collections.abc import Iterable, Mapping
 from itertools import groupby
 from pathlib import Path
@@ -15,7 +13,7 @@ from xml.etree import ElementTree as ET
 import orjson
 from cyclopts import Parameter
 
-from molecule.cli.client import output, repository_files
+from molecule.cli.client import helper_processes, output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Finding
@@ -144,18 +142,10 @@ def junit_xml(results: Iterable[Mapping[str, Any]]) -> bytes:
 
 
 def _run_cases(request: Mapping[str, Any]) -> dict[str, Any]:
-    # -P keeps modules in the working directory from shadowing Molecule's imports.
-    command = [sys.executable, "-P", "-m", "molecule.rehearsal"]
-    payload = orjson.dumps(request)
-    completed = subprocess.run(command, input=payload, capture_output=True, check=False)  # noqa: S603
-    if completed.returncode != 0:
-        last = completed.stderr.decode("utf-8", "replace").strip().splitlines()[-1:]
-        raise Failure(
-            "the test runner crashed; this is a bug in Molecule",
-            why=" ".join(last) or f"exit code {completed.returncode}",
-            hint="report the bug, and include the process and its test case",
-        )
-    report: dict[str, Any] = lossless_json.loads_stored(completed.stdout)
+    reply = helper_processes.run(
+        "molecule.rehearsal", orjson.dumps(request), name="the test runner"
+    )
+    report: dict[str, Any] = lossless_json.loads_stored(reply)
     return report
 
 

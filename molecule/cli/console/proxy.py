@@ -20,6 +20,7 @@ from typing import Final
 
 from aiohttp import web
 
+from molecule.cli.client import internal_errors, output
 from molecule.cli.console.upstream import NODE_ERRORS, SAFE_METHODS, NodeResponse, Upstream
 from molecule.client import routes
 from molecule.client.context_file import Context
@@ -61,6 +62,15 @@ class ConsoleProxy:
             return await self._route(request)
         except MoleculeError as error:
             return _problem(error)
+        except (web.HTTPException, web.RequestPayloadError, ConnectionError):
+            raise
+        except Exception as error:
+            failure = internal_errors.from_exception("the console proxy failed unexpectedly", error)
+            output.print_status(failure.text())
+            # The response may have started, and must not look complete.
+            if request.transport is not None:
+                request.transport.abort()
+            raise web.HTTPInternalServerError from error
 
     async def _route(self, request: web.Request) -> web.StreamResponse:
         # A page on another host name could otherwise reach the proxy through DNS rebinding.

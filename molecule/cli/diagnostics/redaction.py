@@ -56,6 +56,10 @@ _SECRET_PATTERNS: Final = (
     re.compile(r"(://)[^/\s:@\"]*:[^/\s@\"]+(?=@)"),
     re.compile(r"(?i)(bearer |authorization\W+\w+ )[\w.~+/=-]+"),
     re.compile(r"(?i)([?&][\w-]*(?:sig|signature|credential)=)[^&\s\"\\]+"),
+    re.compile(r"\b(mol_|mjt_)[\w-]{32,}"),
+    # Exception messages quote values in Python's notation.
+    re.compile(r"(input_value=).*?(?=, input_type=)"),
+    re.compile(r"(?i)((?:password|passwd|secret|token|api_?key)'?\s*[=:]\s*)b?'(?:[^'\\\n]|\\.)*'"),
     # Match a quoted value to its closing quote. Quotes are escaped when one string is nested in
     # another.
     re.compile(

@@ -6,8 +6,6 @@ subprocess and print its result.
 
 import contextlib
 import os
-import subprocess
-import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final
@@ -15,7 +13,7 @@ from typing import Annotated, Any, Final
 import orjson
 from cyclopts import Parameter
 
-from molecule.cli.client import options, output
+from molecule.cli.client import helper_processes, options, output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import serve
 from molecule.config import NodeConfig
@@ -230,15 +228,9 @@ def run_offline(operation: str, request: Mapping[str, Any]) -> dict[str, Any]:
 
     Raises `Failure` if the operation fails.
     """
-    # -P keeps modules in the working directory from shadowing Molecule's imports.
-    command = [sys.executable, "-P", "-m", "molecule.offline"]
     payload = orjson.dumps({"do": operation, **request})
-    completed = subprocess.run(command, input=payload, stdout=subprocess.PIPE, check=False)  # noqa: S603
-    if completed.returncode != 0:
-        raise Failure(
-            f"{operation} exited with code {completed.returncode}; this is a bug in Molecule"
-        )
-    result: dict[str, Any] = orjson.loads(completed.stdout)
+    reply = helper_processes.run("molecule.offline", payload, name=operation, shows_log=True)
+    result: dict[str, Any] = orjson.loads(reply)
     if "error" in result:
         raise Failure(f"{operation} failed; nothing was changed", why=result["error"])
     return result

@@ -117,6 +117,8 @@ class Alarm:
 
     name: str
     facts: Mapping[str, Any]
+    cause: Exception | None = field(default=None, compare=False, repr=False)
+    """The bug behind the alarm, if any, for the node to log."""
 
 
 class DirtyMarks:

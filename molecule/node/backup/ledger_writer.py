@@ -19,6 +19,7 @@ from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations, ledger, settings_file, writer_and_key_selection
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.raft.model.configuration import Configuration
+from molecule.telemetry import logs
 from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 
 _log = structlog.get_logger()
@@ -73,7 +74,12 @@ class LedgerWriter:
             except Exception as error:  # noqa: BLE001
                 self.written_at_ms, self._refresh_at_s = 0, 0.0
                 self._metrics.ledger_failing.set(1)
-                _log.error("ledger_not_written", reason=str(error) or "timeout", to=settings.to)
+                _log.error(
+                    "ledger_not_written",
+                    reason=str(error) or "timeout",
+                    to=settings.to,
+                    exc_info=logs.if_unexpected(error),
+                )
                 await asyncio.sleep(_RETRY_DELAY_S)
 
     async def write_if_due(self, settings: BackupSettings) -> None:

@@ -28,6 +28,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.raft.model.outbox import Committed
 from molecule.raft.persistence.archive_buffer import ArchiveBuffer
+from molecule.telemetry import logs
 from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -116,7 +117,12 @@ class LogArchive:
             # boundary: a failed copy must not stop a voter
             except Exception as error:  # noqa: BLE001
                 self._metrics.log_failed.inc()
-                _log.error("log_not_archived", reason=str(error), to=self._settings.to)
+                _log.error(
+                    "log_not_archived",
+                    reason=str(error),
+                    to=self._settings.to,
+                    exc_info=logs.if_unexpected(error),
+                )
                 await asyncio.sleep(_RETRY_DELAY_S)
         self._group.archive_buffer.retain_after(None)
 

@@ -46,6 +46,7 @@ from molecule.storage.documents.store import DocumentStore
 from molecule.storage.row_types import Mark
 from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
+from molecule.telemetry import logs
 from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.vault.master_keys import MasterKey
 from molecule.wire.v1 import commands_pb2 as c
@@ -171,7 +172,12 @@ class BackupRunner:
         # boundary: a failed backup must not stop a voter
         except Exception as error:  # noqa: BLE001
             self._metrics.failed.inc()
-            _log.error("backup_failed", reason=str(error), to=settings.to)
+            _log.error(
+                "backup_failed",
+                reason=str(error),
+                to=settings.to,
+                exc_info=logs.if_unexpected(error),
+            )
             return error if isinstance(error, MoleculeError) else Unavailable(str(error))
         return None
 

@@ -8,6 +8,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+import structlog
+
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes, EntryResult, HistoryRow, Transition
@@ -28,6 +30,8 @@ from molecule.telemetry.metrics.cluster_metrics import LOST
 from molecule.telemetry.metrics.metric_buffer import MetricBuffer
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
+
+_log = structlog.get_logger()
 
 _EVERY_S = 1.0
 _LAG_EVERY_S = 0.025
@@ -128,6 +132,8 @@ class NodeMetricsCollector:
         changes, metrics = result.changes, self._metrics
         for alarm in changes.alarms:
             metrics.alarms.labels(alarm.name).inc()
+            if alarm.cause is not None:
+                _log.error(alarm.name, exc_info=alarm.cause, **alarm.facts)
         self._track_trigger_moves(changes)
         if changes.deployments_changed:
             self._register_deployments()

@@ -10,10 +10,13 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 import orjson
+import structlog
 
 from molecule.config import Limits
 from molecule.model.errors import ChecksFailed, TestsRequired
 from molecule.support import child_processes
+
+_log = structlog.get_logger()
 
 _MODULE: Final = "molecule.rehearsal.promotion_check"
 _LISTED_MAX: Final = 20
@@ -66,7 +69,9 @@ class VersionChecker:
             advice = "deploy fewer processes at a time, or raise worker_reply_ms_max"
             return [f"the checks did not finish within {timeout_s} s ({advice})"]
         if child.returncode != 0:
-            last = errors.decode(errors="replace").strip().splitlines()[-1:]
-            return [f"the checks crashed: {' '.join(last) or child.returncode}"]
+            trace = errors.decode(errors="replace").strip()
+            _log.error("promotion_checks_crashed", exit=child.returncode, error=trace)
+            cause = " ".join(trace.splitlines()[-1:]) or child.returncode
+            return [f"the checks crashed: {cause} (the node's log has the traceback)"]
         problems: list[str] = orjson.loads(output)
         return problems

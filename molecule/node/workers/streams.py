@@ -15,6 +15,7 @@ from molecule.model.errors import BrokenInvariant, MoleculeError, Unavailable
 from molecule.rpc import interceptor
 from molecule.rpc.message_queue import MessageQueue
 from molecule.support.pending_calls import PendingCalls
+from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 
 _log = structlog.get_logger()
@@ -359,7 +360,12 @@ class WorkerStreams:
             # any transport or decoding error ends the stream
             except Exception as error:  # noqa: BLE001
                 # A worker may die at any moment. End the stream whatever the cause was.
-                _log.info("worker_stream_broke", worker=stream.worker, reason=repr(error))
+                _log.info(
+                    "worker_stream_broke",
+                    worker=stream.worker,
+                    reason=repr(error),
+                    exc_info=logs.if_unexpected(error),
+                )
                 stream.overflowed.set()
                 return
 

@@ -10,6 +10,8 @@ import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
 
+import structlog
+
 from molecule.model.errors import BrokenInvariant, NoLeader, Overloaded
 from molecule.raft.model.configuration import Configuration
 from molecule.raft.model.interfaces import (
@@ -31,6 +33,9 @@ from molecule.raft.runtime.io_threads import DoneCallback, IoThreads
 from molecule.raft.runtime.snapshot_transfers import SnapshotTransfers
 from molecule.raft.runtime.takeover_api import TakeoverApi
 from molecule.raft.runtime.waiters import Waiters
+from molecule.telemetry import logs
+
+_log = structlog.get_logger()
 
 
 class RaftDriver(TakeoverApi):
@@ -150,8 +155,12 @@ class RaftDriver(TakeoverApi):
         self._waiters.abandon()
         self._disk.wake_space_waiters()
 
-    def _fail(self, message: str, *, is_refused: bool = False) -> None:
+    def _fail(
+        self, message: str, *, is_refused: bool = False, cause: BaseException | None = None
+    ) -> None:
         if self._is_running:
+            if cause is not None and logs.if_unexpected(cause):
+                _log.error("raft_failed", exc_info=cause)
             self._halt()
             (self._on_refused if is_refused else self._on_fatal)(message)
 
@@ -321,7 +330,7 @@ class RaftDriver(TakeoverApi):
                 self._wake()
         # the core may be left inconsistent
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001
-            self._fail(f"Raft failed while handling a frame from {peer}: {error!r}")
+            self._fail(f"Raft failed while handling a frame from {peer}: {error!r}", cause=error)
 
     # --- ticks --------------------------------------------------------------------------------
 
@@ -339,7 +348,7 @@ class RaftDriver(TakeoverApi):
             self._execute_outbox(self._replica.tick(self._loop.time()))
         # it is unsafe to continue
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001
-            self._fail(f"Raft failed: {error!r}")
+            self._fail(f"Raft failed: {error!r}", cause=error)
 
     def _execute_outbox(self, out: Outbox) -> None:
         if out.fatal is not None:
@@ -419,7 +428,7 @@ class RaftDriver(TakeoverApi):
             self._slice_is_due = self._applier.apply_slice()
         # replicas would diverge
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001
-            self._fail(f"cannot apply log entry {self.applied_index + 1}: {error!r}")
+            self._fail(f"cannot apply log entry {self.applied_index + 1}: {error!r}", cause=error)
             return
         self._waiters.notify_applied(self.applied_index)
         if self._slice_is_due:
@@ -461,7 +470,8 @@ class RaftDriver(TakeoverApi):
         def installed(error: BaseException | None) -> None:
             if error is not None:
                 self._fail(
-                    f"cannot install the snapshot at index {mark.index} from {peer}: {error}"
+                    f"cannot install the snapshot at index {mark.index} from {peer}: {error}",
+                    cause=error,
                 )
             elif self._is_running:
                 self._halt()

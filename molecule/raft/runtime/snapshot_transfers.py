@@ -19,6 +19,7 @@ from molecule.raft.persistence.disk_files import DiskFiles
 from molecule.raft.protocol.replica import Replica
 from molecule.raft.runtime.data_directory import DataDirectory, Generation
 from molecule.raft.runtime.io_threads import IoThreads
+from molecule.telemetry import logs
 
 _log = structlog.get_logger()
 
@@ -82,7 +83,12 @@ class SnapshotTransfers:
         # one failed transfer must not end the loop
         except Exception as error:  # noqa: BLE001
             # The replica requests the transfer again for as long as the peer is behind.
-            _log.warning("snapshot_not_sent", peer=peer, reason=repr(error))
+            _log.warning(
+                "snapshot_not_sent",
+                peer=peer,
+                reason=repr(error),
+                exc_info=logs.if_unexpected(error),
+            )
         finally:
             on_ended(peer, arrived)
 

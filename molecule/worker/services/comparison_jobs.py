@@ -10,15 +10,19 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 import orjson
+import structlog
 
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import error_text
 from molecule.model.errors import Conflict, MoleculeError
+from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
 
 if TYPE_CHECKING:
     from molecule.model.responses.replications import ComparedTable, ComparisonShape
+
+_log = structlog.get_logger()
 
 Compare = Callable[[ProcessCache, w.TestConnection], AsyncIterator["ComparedTable"]]
 
@@ -98,6 +102,9 @@ class ComparisonJobs:
                 table["error"] = redact(order.environment, escape_invalid(table["error"]))
                 view["tables"].append(table)
         except Exception as error:  # noqa: BLE001 - the caller receives the error
+            _log.warning(
+                "comparison_failed", process=order.process, exc_info=logs.if_unexpected(error)
+            )
             text = error.message if isinstance(error, MoleculeError) else error_text.describe(error)
             view["error"] = redact(order.environment, escape_invalid(text))
         else:

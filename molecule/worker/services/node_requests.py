@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import asdict
 
 import orjson
+import structlog
 
 from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
 from molecule.component.registry import Registry
@@ -41,6 +42,8 @@ from molecule.worker.runtime import listener_api
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.services import connection_test
+
+_log = structlog.get_logger()
 
 DryRun = Callable[[w.DryRun], Awaitable[w.WorkerReply]]
 Design = Callable[[w.DesignTask, Registry, Limits], Awaitable[w.WorkerReply]]
@@ -92,6 +95,8 @@ async def handle_request(
             # The request is not at fault, and a permanent error would make the caller give up.
             message = "the worker is temporarily out of memory or files"
             reply = w.WorkerReply(code=Unavailable.code, message=message)
+        else:
+            _log.exception("request_broken", kind=request.WhichOneof("kind"))
     reply.number = request.number
     return reply
 

@@ -5,6 +5,8 @@ from contextlib import AsyncExitStack
 from functools import partial
 from typing import Any
 
+import structlog
+
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.sql.replication import comparison
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
@@ -18,8 +20,11 @@ from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.responses.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import SQL_REPLICATE, TableState
+from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
+
+_log = structlog.get_logger()
 
 
 async def compare(packages: ProcessCache, order: w.TestConnection) -> AsyncIterator[ComparedTable]:
@@ -48,6 +53,9 @@ async def compare(packages: ProcessCache, order: w.TestConnection) -> AsyncItera
                 except MoleculeError as error:
                     result = comparison.unread(table.table, error.message)
                 except Exception as error:  # noqa: BLE001 - the other tables are still compared
+                    _log.warning(
+                        "table_not_compared", table=table.table, exc_info=logs.if_unexpected(error)
+                    )
                     result = comparison.unread(table.table, error_text.describe(error))
                 yield result | {"step": step.path}
 

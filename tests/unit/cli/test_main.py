@@ -82,7 +82,7 @@ def test_output_that_does_not_fit_on_the_disk_is_told_as_such() -> None:
 
     assert ran.returncode == 3
     assert b"No space left on device" in ran.stderr
-    assert b"MOLECULE_DEBUG" not in ran.stderr
+    assert b"traceback" not in ran.stderr
 
 
 def test_letters_that_the_locale_lacks_are_escaped() -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from unittest.mock import Mock
 
 import pytest
 
@@ -95,6 +96,20 @@ class Watched:
 @pytest.fixture
 def watched(node: OneNode) -> Watched:
     return Watched(node)
+
+
+async def test_a_bug_in_a_command_is_logged_with_its_traceback(
+    watched: Watched, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bug, log = KeyError("bug"), Mock()
+    monkeypatch.setattr("molecule.cluster.commands.dispatch", Mock(side_effect=bug))
+    monkeypatch.setattr("molecule.node.monitoring.node_metrics._log", log)
+
+    await watched.node.commit_command(drain_node=c.DrainNode(node="n1"))
+
+    log.error.assert_called_once_with(
+        "apply_failed", exc_info=bug, kind="drain_node", error=repr(bug)
+    )
 
 
 async def test_an_execution_is_counted_from_its_acceptance_to_its_end(watched: Watched) -> None:

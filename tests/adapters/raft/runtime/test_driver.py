@@ -5,6 +5,7 @@ import errno
 import threading
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -179,10 +180,13 @@ async def test_a_state_machine_that_raises_stops_the_node(
         raise MemoryError
 
     monkeypatch.setattr(follower.machine, "apply", broken)
+    log = Mock()
+    monkeypatch.setattr("molecule.raft.runtime.driver._log", log)
     await leader.driver.propose(b"x")
     await until(lambda: follower.fatal)
 
     assert "cannot apply log entry" in follower.fatal[0]
+    assert isinstance(log.error.call_args.kwargs["exc_info"], MemoryError)
 
 
 async def test_a_sync_that_fails_stops_the_node_and_not_the_cluster(

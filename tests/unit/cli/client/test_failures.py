@@ -281,15 +281,17 @@ def test_fault_of_ours_is_told_without_a_traceback(
         message = "the impossible"
         raise ZeroDivisionError(message)
 
+    monkeypatch.setenv("XDG_STATE_HOME", str(shell.folder))
     monkeypatch.delenv("MOLECULE_DEBUG", raising=False)
     monkeypatch.setattr(shell.nodes, "handle_request", broken)
     result = shell.run("cluster", "status")
 
     assert result.code == 1
+    (saved,) = (shell.folder / "molecule" / "errors").iterdir()
     assert result.stderr == (
         "error: molecule cluster status failed unexpectedly\n"
         "  why:  ZeroDivisionError: the impossible\n"
-        "  next: rerun it with MOLECULE_DEBUG=1 and report the output as a bug\n"
+        f"  next: report this bug with the traceback in {saved}\n"
     )
 
 
