@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -21,6 +21,7 @@ from molecule.client import context_file
 from molecule.demo import report as reports
 from molecule.demo.live_view import LiveView
 from molecule.demo.run import Demo, Outcome
+from molecule.model import error_text
 
 FOLDER: Final = Path(".molecule/demo")
 
@@ -77,7 +78,7 @@ def demo(
         with contextlib.suppress(OSError):
             terminal.print("stopped; the nodes are down")
     except Exception as error:
-        errors = list(_leaf_errors(error))
+        errors = list(error_text.leaf_errors(error))
         if not all(isinstance(each, (LocalClusterError, PollTimeout, OSError)) for each in errors):
             raise
         for each in errors:
@@ -132,12 +133,3 @@ def _is_writable(report: Path, folder: Path) -> bool:
     if report.resolve().is_relative_to(folder.resolve()):
         return True
     return not report.is_dir() and os.access(report if report.exists() else report.parent, os.W_OK)
-
-
-def _leaf_errors(error: Exception) -> Iterator[Exception]:
-    """Yield the leaf exceptions of a nested exception group, or the error itself."""
-    if isinstance(error, ExceptionGroup):
-        for inner in error.exceptions:
-            yield from _leaf_errors(inner)
-    else:
-        yield error

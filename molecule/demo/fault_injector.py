@@ -11,16 +11,15 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.cli.client.polling import poll_until
 from molecule.cli.local import node_processes
-from molecule.cli.local.local_cluster import LocalCluster
+from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
 from molecule.cli.local.node_processes import ProcessIdentity
 from molecule.demo import fault_plan
 from molecule.demo.cluster_observer import Observer
 from molecule.demo.fault_plan import FREEZE_S, DueFault, Failover, FaultKind, FaultRecord, Placement
 from molecule.demo.node_replacement import NodeReplacement
 
-MOVED_WITHIN_S: Final = 60.0
+_EXITED_WITHIN_S: Final = 60.0
 PROBE: Final = "probe"
 
 
@@ -42,24 +41,26 @@ class FaultInjector:
         supervisor = self._cluster.running_supervisor(node)
         if supervisor is None:
             message = f"cannot inject a fault into {node.id}, because it is not running"
-            raise RuntimeError(message)
+            raise LocalClusterError(message)
         loop = asyncio.get_running_loop()
         self._observer.avoid(node.id)
         started_at = loop.time()
-        thawed = self._kill_or_freeze(due.kind, supervisor)
+        if due.kind is not FaultKind.FREEZE:
+            node_processes.signal_all(supervisor, signal.SIGKILL)
         if due.kind is FaultKind.DISK_LOSS:
-            await node_processes.wait_until_exited(supervisor, within_s=10.0)
+            await node_processes.wait_until_exited(supervisor, within_s=_EXITED_WITHIN_S)
             shutil.rmtree(node.data)
         async with asyncio.TaskGroup() as group:
             accepting = group.create_task(self._ms_to_accept(started_at))
             moving = group.create_task(self._track_failover(node.id, started_at))
-            group.create_task(thawed.wait())
+            if due.kind is FaultKind.FREEZE:
+                await self._freeze(node.id, supervisor)
         replaced_by = ""
         if due.kind is FaultKind.DISK_LOSS:
-            replaced_by = await NodeReplacement(self._cluster, node.id).run()
+            replaced_by = await NodeReplacement(self._cluster, self._observer, node.id).run()
         else:
             if due.kind is not FaultKind.FREEZE:
-                await node_processes.wait_until_exited(supervisor, within_s=10.0)
+                await node_processes.wait_until_exited(supervisor, within_s=_EXITED_WITHIN_S)
                 self._cluster.start(node)
             await self._cluster.wait_until_ready(node)
         self._observer.avoid("")
@@ -75,21 +76,19 @@ class FaultInjector:
             ms_to_replaced=_ms_since(started_at) if replaced_by else 0,
         )
 
-    def _kill_or_freeze(self, kind: FaultKind, supervisor: ProcessIdentity) -> asyncio.Event:
-        """Kill or freeze a node. The returned event is set on thaw, or at once after a kill."""
-        over = asyncio.Event()
-        if kind is not FaultKind.FREEZE:
-            node_processes.signal_all(supervisor, signal.SIGKILL)
-            over.set()
-            return over
+    async def _freeze(self, victim: str, supervisor: ProcessIdentity) -> None:
+        """Freeze a node for `FREEZE_S`, and further until the cluster has declared it lost."""
 
-        def wake() -> None:
-            node_processes.signal_all(supervisor, signal.SIGCONT)
-            over.set()
+        async def is_lost() -> bool | None:
+            view = await self._observer.get(f"/api/v1/nodes/{victim}")
+            return True if view is not None and not view["up"] else None
 
         node_processes.signal_all(supervisor, signal.SIGSTOP)
-        asyncio.get_running_loop().call_later(FREEZE_S, wake)
-        return over
+        try:
+            await asyncio.sleep(FREEZE_S)
+            await self._observer.wait_until(is_lost, what=f"{victim} to be declared lost")
+        finally:
+            node_processes.signal_all(supervisor, signal.SIGCONT)
 
     async def _ms_to_accept(self, started_at: float) -> int:
         self.probes += 1
@@ -98,8 +97,8 @@ class FaultInjector:
 
     async def _track_failover(self, victim: str, started_at: float) -> Failover:
         """Track each execution assigned to the victim until it continues elsewhere or finishes."""
-        assigned = await poll_until(
-            self._observer.assigned, what="any node to respond", within_s=MOVED_WITHIN_S
+        assigned = await self._observer.wait_until(
+            self._observer.assigned, what="any node to respond"
         )
         before = {
             each: placement for each, placement in assigned.items() if placement.node == victim
@@ -116,9 +115,7 @@ class FaultInjector:
                         ended_in_time.add(execution)
             return None if waiting else True
 
-        await poll_until(
-            check, what=f"the executions of {victim} to fail over", within_s=MOVED_WITHIN_S
-        )
+        await self._observer.wait_until(check, what=f"the executions of {victim} to fail over")
         return Failover(len(before) - len(ended_in_time), _ms_since(started_at))
 
     async def _current_placements(self, waiting: Mapping[str, Placement]) -> dict[str, Placement]:

@@ -41,6 +41,7 @@ class Report:
     rows_expected: int
     rows_found: int
     faults: tuple[FaultRecord, ...]
+    timing_profile: str
 
     def json(self) -> str:
         """Serialize the report as JSON."""
@@ -49,7 +50,12 @@ class Report:
 
 
 def build(
-    *, flights: int, ended: ExecutionTotals, counts: Counts, faults: Sequence[FaultRecord]
+    *,
+    flights: int,
+    ended: ExecutionTotals,
+    counts: Counts,
+    faults: Sequence[FaultRecord],
+    timing_profile: str,
 ) -> Report:
     """Combine the cluster's counts with those taken from the external systems."""
     kinds = [fault.kind for fault in faults]
@@ -70,6 +76,7 @@ def build(
         rows_expected=counts.rows_expected,
         rows_found=counts.rows_found,
         faults=tuple(faults),
+        timing_profile=timing_profile,
     )
 
 

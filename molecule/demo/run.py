@@ -3,8 +3,7 @@
 The run starts three nodes, deploys the process, delivers the input file, and injects faults as the
 work progresses. It then stops everything and counts the results in the external systems.
 
-Invariant: no step sleeps for a fixed time. Each waits for a condition and fails with an error on
-timeout.
+Invariant: each step waits for a condition, and fails only if the cluster stops making progress.
 """
 
 import asyncio
@@ -19,8 +18,8 @@ import httpx2
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder as local_cluster_folder
 from molecule.cli.local import node_processes
-from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError, down, up
-from molecule.demo import external_systems, fault_plan, report
+from molecule.cli.local.local_cluster import LocalCluster, down, up
+from molecule.demo import external_systems, fault_plan, report, timing_profile
 from molecule.demo.cluster_observer import Observer
 from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, ExternalSystems
 from molecule.demo.fault_injector import PROBE, FaultInjector
@@ -29,9 +28,7 @@ from molecule.demo.live_view import LiveView
 from molecule.demo.report import ExecutionTotals, Report
 
 NODES: Final = 3
-START_WITHIN_S: Final = 30.0
-APPLY_WITHIN_S: Final = 30.0
-END_WITHIN_S: Final = 240.0
+START_WITHIN_S: Final = 120.0
 _POLL_S: Final = 0.3
 """The pause between polls. Each makes five requests, which compete with the nodes for CPU."""
 
@@ -55,6 +52,7 @@ class Demo:
         self._records: list[FaultRecord] = []
         self._work = len(external_systems.flights())
         self._started_at = 0.0
+        self._profile = os.environ.get(timing_profile.VARIABLE, "")
 
     async def run(
         self,
@@ -71,10 +69,21 @@ class Demo:
         await self._stop_earlier_run(cluster_folder)
         external_systems.clear(self._folder)
         self._external.prepare()
+        if not self._profile:
+            self._profile = await timing_profile.measure()
+            if self._profile == "relaxed":
+                self._view.add_message(
+                    "the CPU is busy: using the relaxed timing profile, with slower failover"
+                )
         airline_service = self._external.start_airline_service()
         try:
             await self._wait_for_airline_service()
-            cluster = await up(cluster_folder, nodes=NODES, report=self._view.add_message)
+            cluster = await up(
+                cluster_folder,
+                nodes=NODES,
+                timing_profile=self._profile,
+                report=self._view.add_message,
+            )
             if on_started is not None:
                 await on_started(cluster_folder / "context.json")
             async with Observer(cluster) as observer:
@@ -92,7 +101,13 @@ class Demo:
 
     def _outcome(self, ended: ExecutionTotals, seconds: float) -> Outcome:
         counted = self._external.count()
-        result = report.build(flights=self._work, ended=ended, counts=counted, faults=self._records)
+        result = report.build(
+            flights=self._work,
+            ended=ended,
+            counts=counted,
+            faults=self._records,
+            timing_profile=self._profile,
+        )
         failures = report.failure_reasons(result, flights=self._work, unexpected=counted.unexpected)
         return result, failures, seconds
 
@@ -106,16 +121,15 @@ class Demo:
             await down(cluster_folder, report=self._view.add_message)
 
     async def _run_workload(self, cluster: LocalCluster, observer: Observer) -> ExecutionTotals:
-        await self._apply(cluster)
+        await self._apply(observer)
         self._external.deliver()
         self._started_at = asyncio.get_running_loop().time()
         self._view.add_message(f"{FLIGHTS_FILE} arrived: {self._work:,} flights")
         injector = FaultInjector(cluster, observer)
         for _ in PLAN:
-            due: DueFault | WorkFinished = await poll_until(
+            due: DueFault | WorkFinished = await observer.wait_until(
                 lambda: self._next_fault(observer, injector),
                 what=f"fault {len(self._records) + 1} to become due",
-                within_s=END_WITHIN_S,
                 pause_s=_POLL_S,
             )
             if isinstance(due, WorkFinished):
@@ -134,10 +148,9 @@ class Demo:
                     else f"{record.node} is back"
                 )
             )
-        return await poll_until(
+        return await observer.wait_until(
             lambda: self._final_totals(observer, injector),
             what="all executions to finish",
-            within_s=END_WITHIN_S,
             pause_s=_POLL_S,
         )
 
@@ -158,19 +171,10 @@ class Demo:
         """Await a fault injection while keeping the live view updated."""
         async with asyncio.TaskGroup() as group:
             working = group.create_task(injection)
-
-            async def finished() -> bool | None:
+            while not working.done():
+                await asyncio.wait([working], timeout=_POLL_S)
                 await self._refresh_view(observer)
-                return True if working.done() else None
-
-            watching = group.create_task(
-                poll_until(
-                    finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=_POLL_S
-                )
-            )
-            record = await working
-            watching.cancel()
-        return record
+        return working.result()
 
     async def _refresh_view(self, observer: Observer) -> ClusterView | None:
         self._external.check_airline_service()
@@ -201,17 +205,11 @@ class Demo:
             in_doubt=states.get("IN_DOUBT", 0),
         )
 
-    async def _apply(self, cluster: LocalCluster) -> None:
+    async def _apply(self, observer: Observer) -> None:
         files = self._external.repository()
-        async with cluster.client(timeout_s=APPLY_WITHIN_S) as client:
-            answer = await client.post(
-                f"{cluster.files.nodes[0].url}/api/v1/apply",
-                params={"environment": ENVIRONMENT},
-                json={"files": files},
-            )
-        if not answer.is_success:
-            message = f"the deployment was rejected: {answer.text}"
-            raise LocalClusterError(message)
+        await observer.post(
+            f"/api/v1/apply?environment={ENVIRONMENT}", {"files": files}, what="the deployment"
+        )
         self._view.add_message(
             f"applied {', '.join(sorted(path for path in files if PROBE not in path))}"
         )

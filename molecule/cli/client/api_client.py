@@ -174,6 +174,7 @@ class ClusterClient:
             why="\n".join(error.reasons),
             hint=hint,
             code=_exit_code(error),
+            is_retryable=error.retryable,
         )
 
 

@@ -30,13 +30,21 @@ class Failure(Exception):
     """
 
     def __init__(
-        self, what: str, *, why: str = "", hint: str = "", code: ExitCode = ExitCode.FAILED
+        self,
+        what: str,
+        *,
+        why: str = "",
+        hint: str = "",
+        code: ExitCode = ExitCode.FAILED,
+        is_retryable: bool = False,
     ) -> None:
         super().__init__(what)
         self.what = what
         self.why = why
         self.then = hint
         self.code = code
+        self.is_retryable = is_retryable
+        """Whether the same request may succeed later, such as after an election."""
         self.problem = ""
         """The error code that the node returned, or an empty string for local errors."""
         self.not_before_ms = 0
@@ -170,6 +178,7 @@ def from_problem(
         why=why,
         hint=advice.format(context=context, request=problem.get("request", "?"), **commands),
         code=ExitCode.FAILED if is_definite else ExitCode.OUTCOME_UNKNOWN,
+        is_retryable=bool(problem.get("retryable")),
     )
     failure.problem = str(problem.get("code", ""))
     failure.not_before_ms = int(problem.get("not_before_ms", 0))

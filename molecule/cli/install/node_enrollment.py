@@ -9,15 +9,17 @@ import hashlib
 import re
 import ssl
 import tempfile
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import httpx2
 
+from molecule.cli.client import polling
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.failures import ExitCode, Failure, from_problem
 from molecule.cli.local import cluster_folder, serve
 from molecule.cli.local.cluster_folder import LocalNode
 from molecule.client import context_file, routes
@@ -38,6 +40,10 @@ _FETCH_ERRORS: Final = (
 )
 _PARTS: Final = 4
 _ATTEMPTS: Final = 3
+_RETRY_FOR_S: Final = 30.0
+_RETRY_PAUSE_S: Final = 0.5
+
+_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,8 +147,29 @@ def redeem_token(
         trusted.write(ca.encode())
         join_context = context_file.Context(url, (url,) * _ATTEMPTS, Path(trusted.name), None)
         with ClusterClient(join_context, reason=reason) as cluster:
-            response = cluster.request(routes.JOIN.request(f"join as {node}", body=body)).value
+            join = routes.JOIN.request(f"join as {node}", body=body)
+            response = _retry_while_unavailable(lambda: cluster.request(join).value)
     return response, {kind: request.key_pem for kind, request in signing_requests.items()}
+
+
+def _retry_while_unavailable(send: Callable[[], _Result]) -> _Result:
+    """Repeat a request for a while if the node refuses it temporarily, as during an election.
+
+    Unlike other commands, a join knows only one node and cannot fail over.
+    """
+    deadline_s = time.monotonic() + _RETRY_FOR_S
+    may_have_applied = False
+    while True:
+        try:
+            return send()
+        except Failure as failure:
+            may_have_applied |= failure.code is ExitCode.OUTCOME_UNKNOWN
+            if not (failure.problem and failure.is_retryable) or time.monotonic() >= deadline_s:
+                if may_have_applied:
+                    failure.code = ExitCode.OUTCOME_UNKNOWN
+                    failure.then = "the join token may be used up; retry with a new one"
+                raise
+        polling.pause(_RETRY_PAUSE_S)
 
 
 def folder_matches_ca(folder: Path, ca: bytes) -> bool:
@@ -175,6 +202,15 @@ def _check_same_cluster(folder: Path, ca: str) -> None:
         )
 
 
+def _request_ca(client: httpx2.Client, url: str) -> Any:
+    response = client.get(f"{url}{routes.GET_CA.path()}")
+    body = response.json()
+    if response.is_error and isinstance(body, dict) and body.get("retryable"):
+        # Reading the certificate changes nothing, whatever became of the request.
+        raise from_problem(f"join through {url}", body | {"definite": True}, context=url)
+    return body
+
+
 def fetch_verified_ca(url: str, token: JoinToken) -> str:
     """Return the cluster's CA certificates, or raise `Failure` unless they match the token."""
     # TLS verification is off here. The returned CA is trusted only if it matches the token's
@@ -184,7 +220,7 @@ def fetch_verified_ca(url: str, token: JoinToken) -> str:
     unverified.verify_mode = ssl.CERT_NONE
     try:
         with httpx2.Client(verify=unverified, trust_env=False, timeout=_TIMEOUT_S) as client:
-            response: Any = client.get(f"{url}{routes.GET_CA.path()}").json()
+            response = _retry_while_unavailable(lambda: _request_ca(client, url))
             # Keep only the entries that the fingerprint covers. OpenSSL would trust other PEM types
             # too.
             ca = certificate_authorities.to_pem(
@@ -197,6 +233,7 @@ def fetch_verified_ca(url: str, token: JoinToken) -> str:
             f"join: {url} did not respond as a Molecule node",
             why=error_text.describe(error),
             hint="pass the HTTPS address of a running node",
+            is_retryable=isinstance(error, httpx2.TransportError),
         ) from None
     if cluster != token.cluster:
         raise Failure(

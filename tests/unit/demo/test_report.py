@@ -39,7 +39,9 @@ def a_report(
     counts: Counts = COUNTS,
     faults: tuple[FaultRecord, ...] = FAULTS,
 ) -> Report:
-    return report.build(flights=1000, ended=ended, counts=counts, faults=faults)
+    return report.build(
+        flights=1000, ended=ended, counts=counts, faults=faults, timing_profile="normal"
+    )
 
 
 def reasons_to_fail(told: Report, unexpected: int = 0) -> list[str]:
@@ -55,7 +57,7 @@ def test_the_report_file_holds_these_fields() -> None:
     names = (
         "executions completed failed lost duplicates_target duplicates_table in_doubt "
         "resolved_by_verify leader_kills node_kills freezes voters_replaced rows_expected "
-        "rows_found faults"
+        "rows_found faults timing_profile"
     )
     fault_names = (
         "kind node in_flight moved ms_to_next_accept ms_to_running replaced_by ms_to_replaced"

@@ -4,11 +4,13 @@ import io
 import ssl
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import httpx2
 import pytest
 
 from molecule.cli.client.api_client import ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure, from_problem
 from molecule.cli.commands import cluster
 from molecule.cli.install import node_enrollment
 from molecule.cli.install.node_enrollment import JoinToken
@@ -89,3 +91,29 @@ def test_address_that_can_be_none_is_told(shell: Shell) -> None:
     assert result.stderr.startswith(
         "error: join: https://n1:port did not respond as a Molecule node"
     )
+
+
+def test_the_ca_is_requested_again_while_the_node_restarts(monkeypatch: pytest.MonkeyPatch) -> None:
+    ca = certificates.create_authority("local").certificate_pem
+    responses = [
+        httpx2.Response(503, json={"code": "unavailable", "retryable": True}),
+        httpx2.Response(200, json={"cluster": "local", "ca": ca.decode()}),
+    ]
+    client = httpx2.Client(transport=httpx2.MockTransport(lambda _: responses.pop(0)))
+    monkeypatch.setattr(httpx2, "Client", lambda **_: client)
+    monkeypatch.setattr(node_enrollment, "_RETRY_PAUSE_S", 0)
+    token = JoinToken("local", certificate_authorities.fingerprint(ca), "s")
+
+    assert node_enrollment.fetch_verified_ca("https://n1:1", token) == ca.decode()
+
+
+def test_a_later_refusal_does_not_hide_an_unknown_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
+    unknown = from_problem("join", {"code": "outcome_unknown", "retryable": True}, context="")
+    monkeypatch.setattr(node_enrollment, "_RETRY_PAUSE_S", 0)
+
+    with pytest.raises(Failure, match="unreachable") as raised:
+        node_enrollment._retry_while_unavailable(
+            Mock(side_effect=[unknown, Failure("unreachable")])
+        )
+
+    assert raised.value.code is ExitCode.OUTCOME_UNKNOWN
