@@ -16,7 +16,7 @@ from typing import Final
 from molecule import __version__
 from molecule.cli.client import output
 from molecule.cli.client.failures import Failure
-from molecule.cli.diagnostics.redaction import redact_secrets
+from molecule.cli.client.redaction import redact_secrets
 from molecule.model import error_text
 
 FILES_MAX: Final = 20

@@ -13,12 +13,12 @@ import orjson
 from cyclopts import App, Parameter
 
 from molecule import __version__
-from molecule.cli.client import cluster_snapshot, output
+from molecule.cli.client import cluster_snapshot, output, redaction
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
-from molecule.cli.diagnostics import doctor, redaction
+from molecule.cli.diagnostics import doctor
 from molecule.client import routes
 
 app = App(name="support", help="Collect diagnostics for a bug report or support request.")

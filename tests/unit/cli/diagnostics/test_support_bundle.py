@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.diagnostics import redaction, support_bundle
+from molecule.cli.client import redaction
+from molecule.cli.diagnostics import support_bundle
 
 CANARY = "canary"
 

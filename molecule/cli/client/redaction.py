@@ -1,4 +1,4 @@
-"""Remove payloads and secrets from the content of a support bundle. This module does no I/O.
+"""Remove payloads and secrets from support bundles and tracebacks. This module does no I/O.
 
 Inputs, results, errors and keys can contain payloads. Executions, timelines and dead letters are
 therefore reduced to an allow list of fields that the cluster generates. Text from users or target
