@@ -8,6 +8,7 @@ from molecule.component import registry
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, Example, Spec
 from molecule.config import Limits, NodeConfig
+from molecule.definition.process import language_versions
 from molecule.model.runtime.execution_states import TERMINAL, TRANSITIONS
 from tests.tidy.source import ROOT, assert_none, tracked
 from tools import check_docs, component_reference, generated_sections, metric_reference
@@ -124,5 +125,9 @@ def test_the_component_reference_leads_to_every_field_description() -> None:
         assert {name for name in listed if ".NAME." not in name} == set(component.spec.fields)
         for name, field in component.spec.fields.items():
             expected = component_reference.describe_field(name, field)
+            if row := language_versions.of_component(component).get(name):
+                old, new = map(language_versions.as_text, (row.version_1, row.version_2))
+                assert f"default `{new}`, or `{old}` in [version 1]" in listed[name]
+                expected = expected._replace(default="")
             assert listed[name].endswith(f"{expected.default}): {expected.description}"), name
             assert expected.description.startswith(field.doc)

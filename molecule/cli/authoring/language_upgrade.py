@@ -89,6 +89,11 @@ def _print(upgraded: Sequence[UpgradedFile], folder: Path, *, dry_run: bool) -> 
         print(f"\nRemove a setting to get the default of version {LATEST}:")
     for row in dict.fromkeys(setting.default for setting in settings):
         print(f"  {row.path}: {as_text(row.value_in(LATEST))}. {row.effect}")
+    if strict := {one.default.path for one in settings if one.value != one.default.release_0_5}:
+        print(
+            f"\nRelease 0.5.0 had other defaults for {', '.join(sorted(strict))}. If it deployed "
+            "these processes, read the warnings of `molecule apply --plan` before you deploy."
+        )
     output.print_status(
         f"{'Would upgrade' if dry_run else 'Upgraded'} {output.pluralize(len(upgraded), 'file')} "
         f"to language version {LATEST}, with {output.pluralize(len(settings), 'old default')} "

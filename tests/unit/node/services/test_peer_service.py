@@ -1,15 +1,18 @@
 """Which requests the peer service accepts from other nodes, including removed ones."""
 
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
+from molecule.definition import package_marks
 from molecule.model.errors import Draining, Forbidden, Overloaded
 from molecule.node.replication.command_permissions import check_sender, is_operator_command
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.services.peer_service import (
+    PeerClients,
     PeerHandlers,
     PeerService,
     RunVolatile,
@@ -280,13 +283,13 @@ class Stream:
         self.written.append(said)
 
 
-def running(run: RunVolatile) -> PeerService:
+def running(run: RunVolatile, package: Any = _package) -> PeerService:
     unused: Any = None
     answers = PeerHandlers(
         standby=None,
         auto_admit=_auto_admit,
         members=p.MembersReply,
-        package=_package,
+        package=package,
         group=_group,
         gate=_gate,
         dispatch=_dispatch,
@@ -325,3 +328,19 @@ async def test_a_volatile_execution_that_did_not_begin_is_refused_as_it_was() ->
 
     with pytest.raises(Overloaded, match="volatile_executions_max"):
         await running(run).Volatile(p.VolatileRequest(), Stream())
+
+
+async def test_a_package_stays_pinned_between_nodes_of_either_release(monkeypatch) -> None:
+    built, request = b'{"file":"processes/p.yaml"}', p.PackageRequest(slot="package")
+    unused: Any = None
+    clients = PeerClients(unused, unused, Limits())
+
+    async def received(reply: p.PackageReply) -> bytes:
+        monkeypatch.setattr(clients, "_stub", lambda _: Mock(Package=AsyncMock(return_value=reply)))
+        return await clients.package("n1", request)
+
+    monkeypatch.setattr(PeerService, "_caller", lambda _: "n2")
+    for stored in (built, package_marks.pin(built)):
+        reply = await running(unused, AsyncMock(return_value=stored)).Package(request, None)
+        assert (reply.content, await received(reply)) == (built, stored)
+    assert package_marks.is_pinned(await received(p.PackageReply(content=built)))
