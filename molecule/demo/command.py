@@ -82,7 +82,9 @@ def demo(
         if not all(isinstance(each, (LocalClusterError, PollTimeout, OSError)) for each in errors):
             raise
         for each in errors:
-            terminal.print(f"molecule demo: {each}", style="red", highlight=False, markup=False)
+            terminal.print(
+                f"molecule demo: {each}", style="red", highlight=False, markup=False, soft_wrap=True
+            )
         return 1
     return 128 + (interrupts.first or signal.SIGINT) if exit_code is None else exit_code
 

@@ -16,7 +16,15 @@ from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
 from molecule.cli.local.node_processes import ProcessIdentity
 from molecule.demo import fault_plan
 from molecule.demo.cluster_observer import Observer
-from molecule.demo.fault_plan import FREEZE_S, DueFault, Failover, FaultKind, FaultRecord, Placement
+from molecule.demo.fault_plan import (
+    CATCH_UP_WITHIN_S,
+    FREEZE_S,
+    DueFault,
+    Failover,
+    FaultKind,
+    FaultRecord,
+    Placement,
+)
 from molecule.demo.node_replacement import NodeReplacement
 
 _EXITED_WITHIN_S: Final = 60.0
@@ -62,7 +70,7 @@ class FaultInjector:
             if due.kind is not FaultKind.FREEZE:
                 await node_processes.wait_until_exited(supervisor, within_s=_EXITED_WITHIN_S)
                 self._cluster.start(node)
-            await self._cluster.wait_until_ready(node)
+            await self._cluster.wait_until_ready(node, within_s=CATCH_UP_WITHIN_S)
         self._observer.avoid("")
         moved = moving.result()
         return FaultRecord(

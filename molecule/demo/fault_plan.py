@@ -14,6 +14,8 @@ from typing import Final
 
 IN_FLIGHT_MIN: Final = 50
 FREEZE_S: Final = 5.0
+CATCH_UP_WITHIN_S: Final = 900.0
+"""On a busy machine, a node may not receive a whole snapshot until the work has finished."""
 
 
 class FaultKind(StrEnum):

@@ -15,6 +15,7 @@ from molecule.cli.local import cluster_folder, local_cluster
 from molecule.cli.local.cluster_folder import LocalNode
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.demo.cluster_observer import Observer
+from molecule.demo.fault_plan import CATCH_UP_WITHIN_S
 
 
 class NodeReplacement:
@@ -40,7 +41,7 @@ class NodeReplacement:
             lambda: self._try_enroll(next(voters)), what="a new node to be admitted"
         )
         self._cluster.files = cluster_folder.load(folder)
-        await local_cluster.start_joined_node(folder, new_node.id)
+        await local_cluster.start_joined_node(folder, new_node.id, within_s=CATCH_UP_WITHIN_S)
         return new_node.id
 
     async def _try_enroll(self, voter: LocalNode) -> LocalNode | None:

@@ -3,7 +3,7 @@
 The run starts three nodes, deploys the process, delivers the input file, and injects faults as the
 work progresses. It then stops everything and counts the results in the external systems.
 
-Invariant: each step waits for a condition, and fails only if the cluster stops making progress.
+Invariant: each step waits for a condition, with limits that allow for a busy machine.
 """
 
 import asyncio

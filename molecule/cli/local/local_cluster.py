@@ -371,13 +371,17 @@ def _is_majority(cluster: LocalCluster, nodes: Collection[LocalNode]) -> bool:
 
 
 async def start_joined_node(
-    folder: Path, node_id: str, *, report: Callable[[str], None] = _silent
+    folder: Path,
+    node_id: str,
+    *,
+    within_s: float = READY_WITHIN_S,
+    report: Callable[[str], None] = _silent,
 ) -> LocalCluster:
     """Start a node that has been admitted, and wait until it is a voter or a standby replica."""
     cluster = LocalCluster.at(folder)
     node = cluster.node(node_id)
     cluster.start(node)
-    await cluster.wait_until_ready(node)
+    await cluster.wait_until_ready(node, within_s=within_s)
     report(f"{node_id} is receiving the log and the documents")
     async with cluster.client() as client:
 
@@ -390,7 +394,7 @@ async def start_joined_node(
             return role if role in ("voter", "standby") else None
 
         try:
-            role = await poll_until(check, what=f"{node_id} to catch up", within_s=READY_WITHIN_S)
+            role = await poll_until(check, what=f"{node_id} to catch up", within_s=within_s)
         except PollTimeout as error:
             raise LocalClusterError(f"{error}\n{node_log.excerpt(node.log)}") from None
     report(f"{node_id} is a {role} at {node.url}, log {node.log}")
