@@ -1,6 +1,7 @@
 """Everything that a release offered is still there, and the check notices when it is not."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -9,6 +10,7 @@ from cyclopts import App
 
 from tests.upgrade import fixtures, releases, surface
 from tests.upgrade.scripts import extract_surface
+from tools import sdk_reference
 
 RELEASES = fixtures.releases_with(fixtures.SURFACE)
 
@@ -27,6 +29,20 @@ def test_nothing_that_a_release_offered_has_disappeared(tmp_path: Path) -> None:
         assert all(offered.values()), "a category of the recorded surface is empty"
         lost += [f"{release} {item}" for item in surface.missing(offered, current)]
     assert not lost, "restore these, or keep the old names as aliases:\n" + "\n".join(lost)
+
+
+def test_every_documented_module_will_be_recorded() -> None:
+    documented = {module.__name__ for module in sdk_reference.public_modules()}
+    assert documented - set(extract_surface.PUBLIC_MODULES) == set()
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_every_module_that_a_release_documented_is_recorded(release: str) -> None:
+    reference = releases.shared_source(release) / "docs/reference/sdk.md"
+    page = reference.read_text(encoding="utf-8") if reference.exists() else ""
+    documented = set(re.findall(r"^#+ `(molecule[\w.]*)`$", page, re.MULTILINE))
+    recorded = {item.partition(":")[0] for item in released(release)["Python"]}
+    assert documented == {name for name in recorded if name.startswith("molecule.sdk")}
 
 
 REMOVALS = (

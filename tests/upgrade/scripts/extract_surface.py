@@ -35,7 +35,7 @@ Items = Iterator[tuple[str, Iterable[str]]]
 _ROOT: Final = Path(molecule.__file__).parents[1]
 _CHART: Final = _ROOT / "helm/molecule"
 
-_PUBLIC_MODULES: Final = (
+PUBLIC_MODULES: Final = (
     "molecule",
     "molecule.client.errors",
     "molecule.client.results",
@@ -55,7 +55,19 @@ _PUBLIC_MODULES: Final = (
     "molecule.model.errors",
     "molecule.model.instants",
     "molecule.sdk",
+    "molecule.sdk.batches",
+    "molecule.sdk.drivers",
+    "molecule.sdk.edi",
+    "molecule.sdk.files",
+    "molecule.sdk.http",
+    "molecule.sdk.listeners",
+    "molecule.sdk.messaging",
+    "molecule.sdk.programs",
+    "molecule.sdk.record_batches",
+    "molecule.sdk.storage",
+    "molecule.sdk.tables",
     "molecule.sdk.testing",
+    "molecule.sdk.warehouses",
     "molecule.triggers.messages",
     "molecule.triggers.streams",
 )
@@ -344,7 +356,7 @@ def _protobuf_type(descriptor: Descriptor | EnumDescriptor | Any) -> Items:
 
 
 def _python_api(*, include_imports: bool) -> Items:
-    for name in _PUBLIC_MODULES:
+    for name in PUBLIC_MODULES:
         path = _ROOT.joinpath(*name.split("."))
         if path.is_dir() or path.with_suffix(".py").is_file():
             yield from module_api(importlib.import_module(name), include_imports=include_imports)
