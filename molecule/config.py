@@ -293,7 +293,11 @@ class NodeConfig(Settings):
     @field_validator("limits")
     @classmethod
     def _nothing_unlimited(cls, limits: Limits) -> Limits:
-        small = [name for name, value in limits if value < 1 and name not in _MAY_BE_ZERO]
+        small = [
+            name
+            for name, value in limits
+            if value is not None and value < 1 and name not in _MAY_BE_ZERO
+        ]
         if small:
             message = f"{', '.join(small)} must be at least 1; limits cannot be disabled"
             raise ValueError(message)

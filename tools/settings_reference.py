@@ -71,7 +71,7 @@ def limits(kind: str = "") -> str:
     for group in inspect.getsource(Limits).split("# ---- ")[1:]:
         prefix, _, title = group.partition("\n")[0].rpartition(": ")
         if prefix == kind:
-            names = re.findall(r"^    (\w+): int = ", group, re.MULTILINE)
+            names = re.findall(r"^    (\w+): int\b", group, re.MULTILINE)
             sections.append(f"### {title[0].upper()}{title[1:]}\n\n{settings(Limits, names)}")
     return "\n\n".join(sections)
 

@@ -14,6 +14,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
 from molecule.definition.process import language_versions, parser
 from molecule.definition.process import options as process_options
+from molecule.definition.process.common_step_fields import INTENTS_PER_COMMIT_MAX, OPERATION_FIELDS
 from molecule.definition.process.model import OnError, WhenEmpty
 from molecule.model.effect import Effect
 from molecule.model.naming.credential_references import REFERENCE_PATTERN
@@ -32,7 +33,7 @@ _STEPS: Final[Schema] = {"$ref": "#/definitions/steps", "x-kind": "steps"}
 _SCALAR: Final[Schema] = {"type": ["string", "number", "boolean"]}
 _TEXTS: Final[Schema] = {"anyOf": [_TEXT, {"type": "array", "items": _TEXT}], "x-kind": "texts"}
 _LABELS: Final[Schema] = {"type": "object", "additionalProperties": _SCALAR, "x-kind": "text_map"}
-_OPERATION_ONLY_FIELDS: Final = frozenset({"effect", "effect_key", "target_honours_key", "verify"})
+_OPERATION_ONLY_FIELDS: Final = frozenset(OPERATION_FIELDS)
 
 
 def _object_schema(
@@ -103,6 +104,12 @@ _COMMON: Final[dict[str, Schema]] = {
     "target_honours_key": {
         "type": "boolean",
         "description": "True if the target system applies each `effect_key` only once.",
+    },
+    "intents_per_commit": {
+        "type": "integer",
+        "minimum": 1,
+        "maximum": INTENTS_PER_COMMIT_MAX,
+        "description": "How many `once` requests may share a commit. A crash leaves all in doubt.",
     },
     "verify": _object_schema(
         {

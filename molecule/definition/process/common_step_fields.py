@@ -12,6 +12,14 @@ from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.effect import Effect, ErrorClass
 
+OPERATION_FIELDS: Final = (
+    "effect",
+    "effect_key",
+    "target_honours_key",
+    "verify",
+    "intents_per_commit",
+)
+"""The common fields that only steps with an external effect may have."""
 COMMON_FIELDS: Final = frozenset(
     {
         "id",
@@ -23,13 +31,11 @@ COMMON_FIELDS: Final = frozenset(
         "retry",
         "timeout",
         "on_error",
-        "effect",
-        "effect_key",
-        "target_honours_key",
-        "verify",
+        *OPERATION_FIELDS,
         "undo",
     }
 )
+INTENTS_PER_COMMIT_MAX: Final = 100
 _RETRY_FIELDS: Final = ("max", "first", "cap", "errors")
 _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 _CLASSES: Final = tuple(error.value for error in ErrorClass)
@@ -195,10 +201,20 @@ class CommonFieldReader:
         field_node = self.node.items.get("timeout")
         return self.reader.duration(field_node, f"{self.where}.timeout") if field_node else None
 
+    def intents_per_commit(self) -> int | None:
+        """Return how many `once` requests may share a commit, or None if the step does not say."""
+        field_node = self.node.items.get("intents_per_commit")
+        where = f"{self.where}.intents_per_commit"
+        return (
+            self.reader.integer(field_node, where, minimum=1, maximum=INTENTS_PER_COMMIT_MAX)
+            if field_node
+            else None
+        )
+
     def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
         """Return the effect class after applying `effect` and `target_honours_key`."""
         items = self.node.items
-        for name in ("effect", "effect_key", "target_honours_key", "verify"):
+        for name in OPERATION_FIELDS:
             if name in items and not is_operation:
                 self.reader.report(
                     items[name],

@@ -137,6 +137,7 @@ class StepNode:
     """The effective class, after applying the `effect` override and `target_honours_key`."""
     effect_key: Expression | None = None
     verify: Verify | None = None
+    intents_per_commit: int | None = field(default=None, kw_only=True)
     output: Output = Output(OutputMode.REPLACE)
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE

@@ -17,7 +17,11 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
 from molecule.definition.process import compensation, guard_steps
-from molecule.definition.process.common_step_fields import COMMON_FIELDS, CommonFieldReader
+from molecule.definition.process.common_step_fields import (
+    COMMON_FIELDS,
+    OPERATION_FIELDS,
+    CommonFieldReader,
+)
 from molecule.definition.process.language_versions import FileDefaults
 from molecule.definition.process.model import (
     Output,
@@ -48,7 +52,7 @@ from molecule.model.settings.connection_gate_policy import NO_GATE
 
 _ID: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 _VERIFY_FIELDS: Final = ("steps", "done_if", "not_done_if", "after")
-_NOT_WITH_WAIT: Final = frozenset({"effect", "effect_key", "target_honours_key", "verify"})
+_NOT_WITH_WAIT: Final = frozenset(OPERATION_FIELDS)
 _SECOND_CONNECTION_FIELD: Final = "to_connection"
 _CATCH_FIELDS: Final = ("errors", "steps")
 
@@ -274,6 +278,7 @@ class StepParser:
             effect=effect,
             effect_key=self._expression(node, where, "effect_key"),
             verify=verify,
+            intents_per_commit=fields.intents_per_commit(),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),
             when_empty=fields.when_empty(reads=_replaces_document(instance))
             or (WhenEmpty.RUN if getattr(instance, "runs_when_empty", False) else None),

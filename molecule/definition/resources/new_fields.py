@@ -28,6 +28,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("environments", "*connections.*.authorization_url"): 8,
     ("*", "failover_servers"): 9,
     ("environments", "*connections.*.failover_servers"): 9,
+    ("*", "intents_per_commit"): 10,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,
     ("*", "layout.wrong_counts"): 8,

@@ -1,8 +1,9 @@
 """Commit the intents of consecutive `once` requests together, if the target responds quickly.
 
 The requests are still sent one at a time and in order, each with its own intent and effect key. A
-crash leaves the whole group in doubt, so groups are used only far into a long list, and hold only
-the requests of a fraction of a second.
+crash leaves the whole group in doubt, so a step uses groups only if its `verify` can resolve them
+or the user asks for them. Even then they are used only far into a long list, and hold only the
+requests of a fraction of a second.
 
 Invariant: a group ends at the next commit or at its first failure, and its unused intents are then
 reported as not sent. The requests that happened are therefore the first ones of the group.
@@ -12,7 +13,7 @@ from itertools import islice
 from typing import Final
 
 from molecule.component.contract import Request
-from molecule.definition.process.model import OutputMode
+from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, IntentGroup, Paths, Try
@@ -21,15 +22,17 @@ from molecule.model.naming.ids import DocumentId, EffectKey
 
 _DURATION_MS_MAX: Final = 50
 """The time in which a group should be sent. A longer group would save little of the total time."""
+_VERIFIED_SIZE_MAX: Final = 32
 
 
 def start(run: Run, frame: Effects) -> list[tuple[EffectKey, DocumentId, Request]]:
     """Start a group with the current request, and return the later requests that may join it."""
-    if not _may_group(run, frame):
+    size_max = _size_max(frame.node, run.limits.intents_per_commit_max)
+    if size_max <= 1 or not _may_group(run, frame):
         return []
     run.intent_group = IntentGroup(frame)
     room = run.limits.intents_open_per_execution_max - len(run.doubts) - len(run.open)
-    count = min(frame.group_size, run.limits.intents_per_commit_max, room) - 1
+    count = min(frame.group_size, size_max, room) - 1
     later: list[tuple[EffectKey, DocumentId, Request]] = []
     for item in islice(frame.batch, 1, None):
         is_diverted = error_catching.has_failed_input(frame.sequence, item.document)
@@ -76,6 +79,14 @@ def end(run: Run, *, has_failed: bool = False) -> None:
     frame.group_size = max(min(grown, fitting), 1)
 
 
+def _size_max(node: StepNode, limit: int | None) -> int:
+    """Return the smaller of the step's and the operator's setting, or else the safe default."""
+    chosen = [size for size in (node.intents_per_commit, limit) if size is not None]
+    # Without `not_done_if`, an operator would have to resolve every unsent request.
+    is_verified = node.verify is not None and node.verify.not_done_if is not None
+    return min(chosen, default=_VERIFIED_SIZE_MAX if is_verified else 1)
+
+
 def _may_group(run: Run, frame: Effects) -> bool:
     if frame.removed + frame.sequence.documents.count <= run.limits.batch_size.short_list_max:
         return False
@@ -86,7 +97,7 @@ def _may_group(run: Run, frame: Effects) -> bool:
     # The commits of concurrent work would end each group early.
     is_alone = len(run.waiting) == 1 and not run.calls
     has_one_document = frame.batching is None and frame.joint is None
-    has_follow_up = node.verify or node.undo or node.polls_outcome or node.spec.inside
+    has_follow_up = node.undo or node.polls_outcome or node.spec.inside
     # A user-defined key may repeat, and the connections of one step may have different limits.
     is_uniform = node.effect_key is None and len(node.connections) <= 1
     return (

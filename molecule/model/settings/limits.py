@@ -408,9 +408,10 @@ class Limits(Settings):
     """If a `once` request has not been sent this long after its intent, the intent is committed
     again before the request is sent.
     """
-    intents_per_commit_max: int = 32
+    intents_per_commit_max: int | None = None
     """Consecutive `once` requests of a long list whose intents may share a commit, if the target
-    responds within about 25 ms. A crash leaves all of them in doubt.
+    responds within about 25 ms. A crash leaves all of them in doubt. If this is unset, only steps
+    with [`verify` or `intents_per_commit`](bulk-loads.md#one-request-per-row) share commits.
     """
     effects_per_checkpoint_max: int = 500
     """Requests that a step sends between two checkpoints."""

@@ -33,6 +33,8 @@ SCRIPTED: Final = ("post-each", "excel")
 def ratio_goal(job: str) -> float:
     if job == _TRACKED:
         return 1.15
+    if job == "post-each":  # Each request has its own commit.
+        return 12
     return 1.5 if job in _BLOCKS else 5
 
 

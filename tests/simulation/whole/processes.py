@@ -222,7 +222,8 @@ _LOAD = _process(
     + "  - {id: order, type: sort, by: [{by: n, order: descending}]}\n"
     + _once_step("two", verified=True)
     + _put("three")
-    + _once_step("grouped", verified=False),
+    + _once_step("grouped", verified=False)
+    + "    intents_per_commit: 32\n",
 )
 """A process whose list is held in batches, in runs with a small `batch_rows`."""
 STEPS: dict[str, tuple[str, ...]] = {

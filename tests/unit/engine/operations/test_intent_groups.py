@@ -1,4 +1,4 @@
-"""Consecutive `once` requests of a long list share commits, and are still sent once each."""
+"""Consecutive `once` requests of a long list may share commits, and are still sent once each."""
 
 from dataclasses import replace
 
@@ -15,6 +15,9 @@ from tests.fakes.executions import Crashed, a_process, at_points, documents
 from tests.properties.handing_back import HandedBack
 
 TELL = "{id: tell, type: target.tell}"
+DONE_IF = "steps: [{id: ask, type: target.ask, of: tell}], done_if: count > 0"
+VERIFY = f"verify: {{{DONE_IF}, not_done_if: count = 0}}"
+VERIFIED = f"{{id: tell, type: target.tell, {VERIFY}}}"
 COUNT = 24
 
 
@@ -22,6 +25,7 @@ class Sending(BatchedExecution):
     latency_ms = 0
 
     def __init__(self, steps=TELL, count=COUNT, batch_rows=20, failing=None, **options):
+        options.setdefault("limits", Limits(intents_per_commit_max=32))
         rows = documents(*({"n": n} for n in range(count)))
         super().__init__(a_process(f"steps: [{steps}]"), rows, batch_rows=batch_rows, **options)
         self.groups, self.failing, self.forgets_resolved = [], failing or {}, True
@@ -31,8 +35,9 @@ class Sending(BatchedExecution):
         super()._commit(item)
 
     def _perform(self, item, at_ms):
-        if item.step.id == "tell":
-            assert self.kept.intents[item.effect_key] == ""
+        if item.step.id != "tell":
+            return super()._perform(item, at_ms)
+        assert self.kept.intents[item.effect_key] == ""
         self.now_ms += self.latency_ms
         if error_class := self.failing.pop(item.request.body.get("n"), None):
             return RequestFailed(item.call, at_ms, 10, Failure(error_class, "no", "no"), True)
@@ -61,9 +66,62 @@ def number(key):
 
 def after_request(n):
     def crashes(point, item):
-        return point == "after" and isinstance(item, PerformRequest) and item.request.body["n"] == n
+        return (
+            point == "after" and isinstance(item, PerformRequest) and item.request.body == {"n": n}
+        )
 
     return crashes
+
+
+@pytest.mark.parametrize("crashed_at", [0, 9, 70])
+def test_by_default_a_crash_leaves_one_request_in_doubt(crashed_at):
+    run = Sending(count=100, limits=Limits(), crash=after_request(crashed_at))
+    assert run.run().state == "IN_DOUBT"
+    assert list(map(number, run.kept.intents)) == [crashed_at]
+    assert run.arrived == list(range(100))
+
+
+@pytest.mark.parametrize(
+    ("fields", "limit", "largest"),
+    [
+        ("", None, 1),
+        (f"verify: {{{DONE_IF}}}", None, 1),
+        (VERIFY, None, 32),
+        (VERIFY, 1, 1),
+        (f"{VERIFY}, intents_per_commit: 1", None, 1),
+        ("", 32, 32),
+        ("intents_per_commit: 5", None, 5),
+        ("intents_per_commit: 5", 3, 3),
+        ("intents_per_commit: 1", 32, 1),
+    ],
+)
+def test_sharing_needs_a_conclusive_verify_or_a_setting(fields, limit, largest):
+    limits = Limits(intents_per_commit_max=limit)
+    run = Sending(f"{{id: tell, type: target.tell, {fields}}}", 100, 80, limits=limits)
+    assert run.run().state == "COMPLETED"
+    assert max(run.groups) == largest
+
+
+def test_verify_resolves_a_group_in_order_after_any_two_crashes():
+    for point in range(80):
+        run = Sending(VERIFIED, limits=Limits(), crash=at_points([point, point + 1 + point % 23]))
+        assert run.run().state == "COMPLETED"
+        assert run.arrived == list(range(COUNT))
+
+
+def test_verify_resolves_a_group_after_a_hand_back():
+    for event in range(1, 36):
+        run = Draining(VERIFIED, limits=Limits(), leaves={event}, seed=event)
+        assert run.run().state == "COMPLETED"
+        assert run.arrived == list(range(COUNT))
+
+
+def test_a_failed_step_leaves_the_unverified_rest_of_a_group_in_doubt():
+    run = Sending(VERIFIED, limits=Limits(), crash=after_request(9), failing={10: ErrorClass.DATA})
+    assert run.run().state == "IN_DOUBT"
+    assert list(map(number, run.kept.intents)) == list(range(11, 15))
+    assert run.run_with_operator().state == "FAILED"
+    assert run.arrived == list(range(10))
 
 
 @pytest.mark.parametrize(("count", "largest"), [(1_000, 1), (1_001, 32)])
@@ -85,7 +143,7 @@ def test_a_slower_target_gets_smaller_groups(latency_ms, largest):
 @pytest.mark.parametrize("limit", ["intents_per_commit_max", "intents_open_per_execution_max"])
 @pytest.mark.parametrize("value", [1, 3])
 def test_limits_bound_a_group(limit, value):
-    run = Sending(limits=Limits(**{limit: value}))
+    run = Sending(limits=Limits(**{"intents_per_commit_max": 32, limit: value}))
     run.run()
     assert max(run.groups) == value
 
@@ -96,7 +154,6 @@ def test_limits_bound_a_group(limit, value):
         "output: replace",
         "effect_key: '\"e1/tell/\" & n'",
         "undo: [{id: back, type: target.put}]",
-        "verify: {steps: [{id: ask, type: target.ask}], done_if: count > 0}",
     ],
 )
 def test_a_step_that_needs_each_outcome_commits_each_intent(fields):
@@ -158,8 +215,9 @@ def test_each_request_arrives_once_after_a_hand_back():
         assert sorted(run.arrived) == list(range(COUNT))
 
 
-def test_a_cancellation_does_not_hide_the_requests_of_a_lost_owner():
-    run = Sending(crash=after_request(9))
+@pytest.mark.parametrize("steps", [TELL, VERIFIED])
+def test_a_cancellation_does_not_hide_the_requests_of_a_lost_owner(steps):
+    run = Sending(steps, crash=after_request(9))
     with pytest.raises(Crashed):
         run.attempt()
     run.is_cancelled = True
