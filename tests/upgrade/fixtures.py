@@ -18,11 +18,16 @@ HUB_AND_SITE: Final = "hub-and-site.txt"
 """Compressed tar archive: the data of a hub and a site, the hub's backups and `expected.json`."""
 LOADS: Final = "loads.txt"
 """Compressed tar archive: a node killed amid loads, their databases and `expected.json`."""
+STANDBY: Final = "standby.txt"
+"""Compressed tar archive: the data of a primary and its standby, and `expected.json`."""
+WAREHOUSE: Final = "warehouse.txt"
+"""Compressed tar archive: a node that writes Delta tables, its systems and `expected.json`."""
 
 _LACKING: Final = {
-    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE, LOADS},
-    "0.2.0": {HUB_AND_SITE, LOADS},
-    "0.3.0": {LOADS},
+    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE, LOADS, STANDBY, WAREHOUSE},
+    "0.2.0": {HUB_AND_SITE, LOADS, STANDBY, WAREHOUSE},
+    "0.3.0": {LOADS, STANDBY, WAREHOUSE},
+    "0.4.0": {STANDBY, WAREHOUSE},
 }
 """The kinds of fixture that are newer than a release."""
 

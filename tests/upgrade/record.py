@@ -11,9 +11,20 @@ import sys
 import tarfile
 import tempfile
 import time
+from functools import partial
 from pathlib import Path
+from types import ModuleType
 
-from tests.upgrade import data_directory, fixtures, hub_and_site, loads, releases, surface
+from tests.upgrade import (
+    data_directory,
+    fixtures,
+    hub_and_site,
+    loads,
+    releases,
+    standby,
+    surface,
+    warehouse,
+)
 from tests.upgrade.single_node import running_node
 
 _RESTART_AFTER_MS = 600_000
@@ -27,7 +38,9 @@ def record(version: str) -> None:
         fixtures.SURFACE: _record_surface,
         fixtures.DATA_DIRECTORY: _record_data_directory,
         fixtures.HUB_AND_SITE: _record_hub_and_site,
-        fixtures.LOADS: _record_loads,
+        fixtures.LOADS: partial(_record_scenario, loads, fixtures.LOADS),
+        fixtures.STANDBY: partial(_record_scenario, standby, fixtures.STANDBY),
+        fixtures.WAREHOUSE: partial(_record_scenario, warehouse, fixtures.WAREHOUSE),
         fixtures.RECORDING: _record_state,
     }
     for name, recorder in recorders.items():
@@ -92,20 +105,22 @@ def _record_hub_and_site(version: str, source: Path, scratch: Path) -> None:
     _write_archive(version, fixtures.HUB_AND_SITE, archive.getvalue(), scratch)
 
 
-def _record_loads(version: str, source: Path, scratch: Path) -> None:
+def _record_scenario(
+    scenario: ModuleType, fixture: str, version: str, source: Path, scratch: Path
+) -> None:
     first, second = scratch / "first", scratch / "second"
-    expected = loads.populate(source, first)
+    expected = scenario.populate(source, first)
     expected["restart_at_ms"] = time.time_ns() // 1_000_000 + _RESTART_AFTER_MS
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
-        second.mkdir()
-        for name in loads.STORED:
+        for name in scenario.STORED:
             tar.add(first / name, name, filter=_without_owner)
+            (second / name).parent.mkdir(parents=True, exist_ok=True)
             (first / name).rename(second / name)
-        expected["continued"] = loads.continue_work(source, second, expected)
+        expected["continued"] = scenario.continue_work(source, second, expected)
         (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
         tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
-    _write_archive(version, fixtures.LOADS, archive.getvalue(), scratch)
+    _write_archive(version, fixture, archive.getvalue(), scratch)
 
 
 def _write_archive(version: str, name: str, content: bytes, scratch: Path) -> None:

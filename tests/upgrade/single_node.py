@@ -6,7 +6,9 @@ import hashlib
 import json
 import os
 import secrets
+import shutil
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -65,9 +67,14 @@ class Api:
         return response.json()
 
     def apply(
-        self, environment: str, steps: Mapping[str, object], *, triggers: Mapping[str, object] = {}
+        self,
+        environment: str,
+        steps: Mapping[str, object],
+        *,
+        triggers: Mapping[str, object] = {},
+        connections: Mapping[str, tuple[str, object]] = {},
     ) -> None:
-        """Deploy processes without connections, given their steps and triggers by name."""
+        """Deploy processes by name. Each connection is a connector and its settings."""
         files: dict[str, object] = {
             f"processes/{name}.yaml": {
                 "molecule": 1,
@@ -77,9 +84,12 @@ class Api:
             }
             for name, body in steps.items()
         }
+        for name, (connector, _) in connections.items():
+            files[f"connections/{name}.yaml"] = {"connection": name, "connector": connector}
         files[f"environments/{environment}.yaml"] = {
             "environment": environment,
             "triggers": dict.fromkeys(triggers, "on"),
+            "connections": {name: settings for name, (_, settings) in connections.items()},
         }
         texts = {path: json.dumps(content) for path, content in files.items()}
         self.call("POST", f"apply?environment={environment}", {"files": texts})
@@ -109,12 +119,14 @@ def running_node(
     variables: Mapping[str, str] = {},
     prepare: str = "",
     kill: bool = False,
+    ca_of: Path | None = None,
 ) -> Iterator[Api]:
     """Run a node on `folder/data` with new certificates, token and ports; stop it gracefully.
 
     `now_ms` sets the node's wall clock at startup. `settings` and `variables` are added to its
     configuration and environment. `prepare` is a `molecule` command to run before it starts.
-    With `kill`, the node crashes at the end instead.
+    With `kill`, the node crashes at the end instead. `ca_of` is the folder of another node of the
+    same cluster.
     """
     folder.mkdir(parents=True, exist_ok=True)
     environ = {
@@ -130,8 +142,13 @@ def running_node(
     environ["MOLECULE_HEADROOM__RESERVE_BYTES_MIN"] = "65536"
     if now_ms is not None:
         environ["MOLECULE_CLOCK_OFF_BY_MS"] = str(now_ms - time.time_ns() // 1_000_000)
-    issue = "ca issue --offline --node n1 --address 127.0.0.1 --ca-key ca.key --into n1"
+    node = settings.get("id", "n1")
+    issue = f"ca issue --offline --node {node} --address 127.0.0.1 --ca-key ca.key --into n1"
     certificates = [f"{line} --cluster {_CLUSTER}" for line in ("ca init --into .", issue)]
+    if ca_of is not None:
+        del certificates[0]
+        for name in ("ca.pem", "ca.key"):
+            shutil.copy(ca_of / name, folder)
     for arguments in filter(None, (*certificates, prepare)):
         result = subprocess.run(
             [*command, *arguments.split()],
@@ -182,6 +199,18 @@ def running_node(
 def free_address() -> str:
     """Return a loopback address that no other test uses."""
     return f"127.0.0.1:{cluster_folder.free_ports(1, first=None, reserve=True)[0]}"
+
+
+def exclusive_port(port: int) -> socket.socket:
+    """Listen on a loopback port once it is free. That is a lock which ends with its process."""
+
+    def listen() -> socket.socket | None:
+        try:
+            return socket.create_server(("127.0.0.1", port))
+        except OSError:
+            return None
+
+    return wait_for(listen, f"port {port} to be free")
 
 
 def _write_config(folder: Path, token: str, settings: Mapping[str, object]) -> str:
