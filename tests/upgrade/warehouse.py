@@ -44,6 +44,7 @@ INSERT INTO customers VALUES
   (1, 'Ada', 'mail-1', 'secret', 1), (2, 'Bob', 'mail-2', 'secret', 2),
   (3, 'Zoë', 'mail-3', 'secret', 3);
 CREATE TABLE checked (id INTEGER CHECK (id NOT IN {REFUSED}));
+CREATE TABLE seen (id INTEGER);
 """
 _CHANGES: Final = """
 DELETE FROM customers WHERE id = 1;
@@ -62,17 +63,16 @@ _REPLICATE: Final = {
     "hash": ["email"],
 }
 _WRITE: Final = {"id": "write", "type": "delta.write", "connection": "lake", "timeout": "2m"}
+_INSERT: Final = {
+    "id": "check",
+    "type": "sql.insert",
+    "connection": "source",
+    "values": {"id": "id"},
+    "timeout": "60s",
+}
 _OBSTACLES: Final[dict[str, dict[str, Any]]] = {
-    "waiting": {"id": "pause", "type": "wait", "for": "9m"},
-    "refused": {
-        "id": "check",
-        "type": "sql.insert",
-        "connection": "source",
-        "table": "checked",
-        "values": {"id": "id"},
-        "timeout": "60s",
-        "on_error": "dead_letter",
-    },
+    "waiting": {**_INSERT, "table": "seen", "retry": {"max": 20, "first": "9m", "cap": "9m"}},
+    "refused": {**_INSERT, "table": "checked", "on_error": "dead_letter"},
 }
 
 
@@ -83,14 +83,16 @@ def populate(source: Path, folder: Path) -> dict[str, Any]:
     _execute(systems, _SOURCE)
     for size in SIZES:
         pq.write_table(pa.Table.from_pylist(typed_rows(size), _SCHEMA), systems / f"{size}.parquet")
-    waiting = []
     with _running(source, folder) as api:
         _apply(api)
         for size in SIZES:
             api.wait_for_state(_submit(api, f"refused-{size}"), "COMPLETED")
-            waiting.append(_submit(api, f"waiting-{size}"))
-            api.wait_for_state(waiting[-1], "WAITING")
         wait_for(lambda: _replication_states(api) == ["replicating"], "the first load")
+        with contextlib.closing(sqlite3.connect(_SYSTEMS / "source.db")) as database:
+            database.execute("BEGIN IMMEDIATE")  # The lock makes the inserts wait to retry.
+            waiting = [_submit(api, f"waiting-{size}") for size in SIZES]
+            for execution in waiting:
+                api.wait_for_state(execution, "WAITING")
     for size in SIZES:
         (systems / f"{size}.parquet").unlink()
         shutil.rmtree(systems / f"lake/refused_{size}")
