@@ -195,6 +195,9 @@ class _ProcessParser:
                 f"{__version__}, which reads versions up to {LATEST}"
             )
             self.reader.report(field_node, "molecule", what, f"upgrade Molecule, or {hint}")
+        elif isinstance(field_node.value, str) and field_node.text.isdecimal():
+            what = "the language version must be a number, not a string"
+            self.reader.report(field_node, "molecule", what, "remove the quotes")
         elif declared_version(self.root) is None:
             self.reader.report(
                 field_node, "molecule", f"unsupported language version {field_node.text}", hint

@@ -42,10 +42,15 @@ def test_a_later_version_asks_for_a_later_release():
     assert f"version 3 needs a release of Molecule later than {__version__}" in finding.what
 
 
-@pytest.mark.parametrize("version", ["0", "true", "'2'", "1.5", "[2]", ""])
+@pytest.mark.parametrize("version", ["0", "true", "two", "1.5", "[2]", ""])
 def test_anything_else_is_refused(version):
     (finding,) = read(p=f"molecule: {version}\nsteps: [{WRITE}]").findings
     assert (finding.where, finding.hint) == ("molecule", "set `molecule: 2`")
+
+
+def test_a_quoted_version_is_refused_for_its_quotes():
+    (finding,) = read(p=f"molecule: '1'\nsteps: [{WRITE}]").findings
+    assert finding.hint == "remove the quotes"
 
 
 def test_the_catalog_has_the_default_of_each_version():
