@@ -36,10 +36,12 @@ def test_every_documented_module_will_be_recorded() -> None:
     assert documented - set(extract_surface.PUBLIC_MODULES) == set()
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.slow
+@pytest.mark.parametrize("release", RELEASES[RELEASES.index("0.4.0") :])
 def test_every_module_that_a_release_documented_is_recorded(release: str) -> None:
+    """Release 0.4.0 is the first with a reference page for the SDK."""
     reference = releases.shared_source(release) / "docs/reference/sdk.md"
-    page = reference.read_text(encoding="utf-8") if reference.exists() else ""
+    page = reference.read_text(encoding="utf-8")
     documented = set(re.findall(r"^#+ `(molecule[\w.]*)`$", page, re.MULTILINE))
     recorded = {item.partition(":")[0] for item in released(release)["Python"]}
     assert documented == {name for name in recorded if name.startswith("molecule.sdk")}
