@@ -69,7 +69,7 @@ from tests.fakes.target import Target
 NOW_MS = 1_700_000_000_000
 ANSWER_MS = 100
 """The delay between the start of an attempt and each of its events."""
-HEAD = "molecule: 1\nprocess: story\ntrigger: {type: target.never}\n"
+HEAD = "molecule: 2\nprocess: story\ntrigger: {type: target.never}\n"
 LIMITS = Limits()
 
 
@@ -90,7 +90,7 @@ def a_process(
     text = HEAD + steps
     components = registry or fake_target.registry()
     files = {
-        f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\n{body}".encode()
+        f"processes/{name}.yaml": f"molecule: 2\nprocess: {name}\n{body}".encode()
         for name, body in (called or {}).items()
     }
     parsed = parse_process(
