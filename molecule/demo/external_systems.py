@@ -108,9 +108,18 @@ class ExternalSystems:
         return reconciliation.compare(expected_flights, self._rows(), self._calls())
 
     def _rows(self) -> list[LateFlight]:
-        with contextlib.closing(sqlite3.connect(self._table)) as database:
-            rows = database.execute("SELECT flight, airline, minutes, at FROM late_flights")
-            return [LateFlight(row[0], row[1], int(row[2]), row[3]) for row in rows]
+        """Return the table's rows, or raise `LocalClusterError` if the database is damaged."""
+        try:
+            with contextlib.closing(sqlite3.connect(self._table)) as database:
+                (verdict,) = database.execute("PRAGMA integrity_check(1)").fetchone()
+                if verdict == "ok":
+                    rows = database.execute("SELECT flight, airline, minutes, at FROM late_flights")
+                    return [LateFlight(row[0], row[1], int(row[2]), row[3]) for row in rows]
+        except sqlite3.DatabaseError as error:
+            verdict = str(error)
+        raise LocalClusterError(
+            f"{self._table} failed its integrity check: {verdict}; report this as a bug"
+        )
 
     def _calls(self) -> list[dict[str, Any]]:
         if not self._ledger.exists():

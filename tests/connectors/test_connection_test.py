@@ -1,9 +1,13 @@
 """`Connector.test`: what is seen of a target that is there, and the reason when it is not."""
 
 import asyncio
+import contextlib
 import os
 import socket
+import sqlite3
 import ssl
+import subprocess
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -109,6 +113,40 @@ async def test_a_sqlite_file_is_looked_at_and_never_made(tmp_path: Path) -> None
     assert await seen("sql", settings) == "SELECT 1 succeeded"
     path.write_bytes(b"flight,minutes\n" * 9)
     assert "not a SQLite database" in (await refusal("sql", settings))[1]
+
+
+def _insert_from_another_process(path: Path, number: int) -> str:
+    program = (
+        "import sqlite3, sys; file = sqlite3.connect(sys.argv[1], timeout=0); "
+        "file.execute('INSERT INTO t VALUES (?)', sys.argv[2:]); file.commit(); file.close()"
+    )
+    command = [sys.executable, "-c", program, str(path), str(number)]
+    return subprocess.run(command, capture_output=True, text=True, check=False).stderr
+
+
+async def test_a_sqlite_test_loses_no_commit_of_the_workers_other_connections(
+    tmp_path: Path,
+) -> None:
+    """A process that sees no other's lock deletes the write-ahead log when it disconnects."""
+    path = tmp_path / "late.db"
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as pooled:
+        pooled.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (n INTEGER)")
+        await seen("sql", f'{{url: "sqlite:///{path}"}}')
+        assert not _insert_from_another_process(path, 1)
+        pooled.execute("INSERT INTO t VALUES (2)")
+        assert not _insert_from_another_process(path, 3)
+
+    with contextlib.closing(sqlite3.connect(path)) as reader:
+        assert reader.execute("SELECT n FROM t").fetchall() == [(1,), (2,), (3,)]
+
+
+async def test_a_sqlite_test_keeps_the_write_lock_of_a_running_step(tmp_path: Path) -> None:
+    path = tmp_path / "late.db"
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as pooled:
+        pooled.executescript("CREATE TABLE t (n INTEGER); BEGIN IMMEDIATE")
+        await seen("sql", f'{{url: "sqlite:///{path}"}}')
+
+        assert "database is locked" in _insert_from_another_process(path, 1)
 
 
 async def test_a_folder_test_reports_its_permissions(tmp_path: Path) -> None:

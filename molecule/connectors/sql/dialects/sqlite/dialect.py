@@ -4,6 +4,7 @@ import asyncio
 import decimal
 import time
 from collections.abc import Mapping
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -38,7 +39,6 @@ from molecule.model.errors import StepError
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
-_MAGIC: Final = b"SQLite format 3\0"
 _COLUMNS: Final = """
     SELECT name, type, (
         SELECT group_concat(m.type) FROM sqlite_master m WHERE tbl_name = ? COLLATE NOCASE
@@ -105,22 +105,29 @@ class Sqlite(Dialect):
         return engine
 
     def check_file(self) -> None:
-        """Raise `StepError` unless the file exists and is a readable SQLite database."""
+        """Raise `StepError` unless the file exists and is a readable SQLite database.
+
+        Invariant: only SQLite opens the file. Closing any other descriptor of it would release
+        the locks of all connections in this process, and other processes would then corrupt it.
+        """
+        import sqlite3
+
         try:
-            with NODE.checked(Path(self._path)).open("rb") as file:
-                start = file.read(len(_MAGIC))
+            uri = NODE.checked(Path(self._path)).resolve(strict=True).as_uri()
+            with closing(sqlite3.connect(f"{uri}?mode=rw", uri=True, timeout=0)) as database:
+                database.execute("PRAGMA schema_version")
         except OSError as failure:
-            raise StepError(
-                f"{self._path}: {failure.strerror}",
-                error_class=ErrorClass.PERMANENT,
-                error_code="storage",
-            ) from None
-        if start not in (b"", _MAGIC):
-            raise StepError(
-                f"{self._path}: not a SQLite database",
-                error_class=ErrorClass.PERMANENT,
-                error_code="storage",
-            )
+            reason = failure.strerror
+        except sqlite3.Error as failure:
+            code = failure.sqlite_errorcode & 0xFF
+            if code == sqlite3.SQLITE_BUSY:
+                return
+            reason = "not a SQLite database" if code == sqlite3.SQLITE_NOTADB else str(failure)
+        else:
+            return
+        raise StepError(
+            f"{self._path}: {reason}", error_class=ErrorClass.PERMANENT, error_code="storage"
+        )
 
     def write_lock(self) -> asyncio.Lock:
         """Return the lock that queues this worker's writers without occupying threads."""
