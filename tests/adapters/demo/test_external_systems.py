@@ -40,6 +40,14 @@ def test_a_world_in_which_nothing_happened_lacks_everything(tmp_path: Path) -> N
     assert (counted.rows_expected, counted.rows_found, counted.missing) == (4918, 0, 4918)
 
 
+def test_a_damaged_database_fails_the_count_with_its_cause(tmp_path: Path) -> None:
+    world = ExternalSystems(tmp_path, {})
+    world.prepare()
+    os.truncate(tmp_path / "warehouse.db", 4096)
+    with pytest.raises(LocalClusterError, match=r"failed its integrity check: .*malformed"):
+        world.count()
+
+
 def test_the_file_arrives_whole(tmp_path: Path) -> None:
     world = ExternalSystems(tmp_path, {})
     world.prepare()
