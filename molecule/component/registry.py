@@ -59,6 +59,12 @@ class Component:
     build: Callable[..., Any]
     imported_for: str = ""
     """For an operation from a repository's `connectors/` folder: the connector that it uses."""
+    is_imported_write: bool = False
+
+    @property
+    def keeps_input(self) -> bool:
+        """Whether the operation declares that it discards its response unless `output` is set."""
+        return self.is_imported_write or getattr(self.build, "default_output", None) == "keep"
 
     @property
     def connector(self) -> str:

@@ -72,7 +72,7 @@ REMOVALS = (
         "setting: limits.call_depth_max",
     ),
     (
-        "molecule/cli/client/internal_errors.py",
+        "molecule/cli/main.py",
         '"MOLECULE_DEBUG"',
         '"DEBUG"',
         "environment variable: MOLECULE_DEBUG",

@@ -109,7 +109,7 @@ class BodyCheck:
         if self.only_warns and refusal and not refusal.is_transient:
             warning = (
                 f"; warning: the response reports an error ({refusal.code}); set "
-                "`if_error_detected: fail`, or `detect_errors: false` if the process handles it"
+                "`if_error_detected: fail` unless the process handles it"
             )
             refusal = None
         try:

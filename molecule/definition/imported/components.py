@@ -14,6 +14,7 @@ from molecule.definition.imported import connector_file
 from molecule.definition.imported.connector_file import ConnectorFile
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model import error_text
+from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidConfig
 
 
@@ -118,7 +119,14 @@ def _component(type_: str, protocol: ApiProtocol, api: Api, operation: ApiOperat
         output_schema=ValueSchema(operation.output, api.schemas),
     )
     build = partial(_build, protocol, api, operation)
-    return Component("operation", type_, spec, build, imported_for=protocol.connector)
+    return Component(
+        "operation",
+        type_,
+        spec,
+        build,
+        imported_for=protocol.connector,
+        is_imported_write=operation.effect is not Effect.PURE,
+    )
 
 
 def _build(protocol: ApiProtocol, api: Api, operation: ApiOperation, config: Config) -> Any:

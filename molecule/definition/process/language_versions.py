@@ -264,9 +264,22 @@ class FileDefaults:
         """Return the defaults of a called process, which has a language version of its own."""
         return replace(self, file=file, version=declared_version(root) or self.version)
 
-    def fill(self, node: YamlNode, owner: Owner, type_: str, fields: Collection[str]) -> YamlNode:
-        """Return a step or trigger with its defaults. For `options`, `node` is the process."""
+    def fill(
+        self,
+        node: YamlNode,
+        owner: Owner,
+        type_: str,
+        fields: Collection[str],
+        *,
+        keeps_input: bool = False,
+    ) -> YamlNode:
+        """Return a step or trigger with its defaults. For `options`, `node` is the process.
+
+        `keeps_input` means that the component declares `output: keep` as its default.
+        """
         filled = node
+        if keeps_input:
+            node = _with_value(node, ("output",), "keep") or node
         for row in defaults_of(owner, type_, fields):
             if not row.applies(node):
                 continue

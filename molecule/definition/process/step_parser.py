@@ -212,7 +212,13 @@ class StepParser:
         if component is None or not isinstance(component.spec, Spec):
             return None
         spec = component.spec
-        node = self.defaults.fill(node, "step", component.type, (*COMMON_FIELDS, *spec.fields))
+        node = self.defaults.fill(
+            node,
+            "step",
+            component.type,
+            (*COMMON_FIELDS, *spec.fields),
+            keeps_input=component.keeps_input,
+        )
         path = f"{scope.path}/{id_}" if scope.path else id_
         fields = CommonFieldReader(self.reader, node, where)
         self._check_fields(node, spec, where, scope)

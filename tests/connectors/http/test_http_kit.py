@@ -273,3 +273,27 @@ def test_pages_in_one_call_cannot_evade_a_rate():
 def test_released_import_paths(name):
     former = importlib.import_module(f"molecule.connectors.{name}")
     assert former is importlib.import_module(f"molecule.extensions.{name}")
+
+
+@pytest.mark.parametrize(
+    ("base", "fields", "fails"),
+    [
+        (http.Read, "", False),
+        (http.Read, "if_error_detected: fail", True),
+        (http.Write, "output: replace", False),
+        (http.Write, "", True),
+    ],
+)
+async def test_language_version_1_outputs_a_graphql_error_that_later_steps_can_see(
+    api, base, fields, fails
+):
+    request = http.api_request("POST", "/graphql", body={"query": "{ ticket { id } }"})
+    body = {"data": {"ticket": None}, "errors": [{"message": "Not found"}]}
+    api.responses.append(json(body))
+    running = api.run(make_operation(base, request, fields))
+    if fails:
+        assert (await failure(running)).error_code == "graphql_error"
+    else:
+        reply = await running
+        assert reply.values == (body,)
+        assert "warning" in reply.detail
