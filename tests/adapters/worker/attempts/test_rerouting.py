@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import time
 
 import pytest
 from aiohttp import web
@@ -54,6 +55,7 @@ async def server():
 async def attempt(load, *, moves=True, is_decided=None):
     """Run an attempt under a leader that answers each suspicion, and return how it ended."""
     monitor = load.connections = ConnectionMonitor()
+    started_s = time.monotonic()
     running = asyncio.create_task(load.attempt())
     while not running.done():
         routes = w.ConnectionRoutes()
@@ -63,6 +65,8 @@ async def attempt(load, *, moves=True, is_decided=None):
         monitor.update(w.LeaseRenewal(routes=routes))
         await asyncio.sleep(0.005)
     await running
+    # The next attempt would otherwise start before this one ended, and wait for its retry.
+    load.now_ms += int((time.monotonic() - started_s) * 1_000) + 1
     monitor.close()
     await load.packages.opened.close()
     ended = load.node.ended
