@@ -1,8 +1,8 @@
 process: dispatch-tasks
 cases:
-  - name: starts one execution per task
-    input: [{number: "1", text: count}, {number: "2", text: pack}]
+  - name: starts one execution per colleague
+    input: [{number: "1", name: Ada}, {number: "2", name: Bob}]
     expect:
       effects:
-        - {step: start, target: start give-task}
-        - {step: start, target: start give-task}
+        - {step: start, target: start greet-colleague}
+        - {step: start, target: start greet-colleague}
