@@ -122,3 +122,8 @@ def named_columns(settings: SettingsReader) -> tuple[tuple[str, ...], bool]:
     if not all(columns) or len(set(columns)) < len(columns):
         raise settings.error("columns", "column names must be unique and non-empty")
     return columns, has_header
+
+
+def uses_source_types(settings: SettingsReader) -> bool:
+    """Return whether a written column gets its source's type, instead of that of its values."""
+    return settings.choice("types", ("source", "values"), "source") == "source"

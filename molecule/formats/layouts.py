@@ -14,7 +14,7 @@ from molecule.formats.edi.layout import EdiLayout, edi_layout
 from molecule.formats.edi.standards import STANDARDS
 from molecule.formats.excel.layout import ExcelLayout, excel_layout
 from molecule.formats.hl7.layout import Hl7Layout, hl7_layout
-from molecule.formats.layout_validation import SettingsReader
+from molecule.formats.layout_validation import SettingsReader, uses_source_types
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml.layout import XmlLayout, xml_layout
 from molecule.model.errors import InvalidConfig
@@ -76,6 +76,8 @@ class ParquetLayout:
     """Parquet settings: the column types for writing. Input files declare their own."""
 
     columns: Mapping[str, str] = field(default_factory=dict)
+    has_source_types: bool = True
+    """If False, only binary and JSON fields keep the type that their source declares."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,9 +161,9 @@ def _json(settings: SettingsReader) -> JsonLayout:
 
 
 def _parquet(settings: SettingsReader) -> ParquetLayout:
-    settings.reject_unknown("columns")
+    settings.reject_unknown("columns", "types")
     if not settings.has("columns"):
-        return ParquetLayout()
+        return ParquetLayout({}, uses_source_types(settings))
     inner = settings.nested("columns")
     columns = {name: inner.text(name) for name in inner.names()}
     for name, kind in columns.items():
@@ -173,7 +175,7 @@ def _parquet(settings: SettingsReader) -> ParquetLayout:
             )
         if kind == "HUGEINT":
             raise inner.error(name, "HUGEINT values would be rounded in Parquet; use DECIMAL(38,0)")
-    return ParquetLayout(columns)
+    return ParquetLayout(columns, uses_source_types(settings))
 
 
 def _fixed(settings: SettingsReader) -> FixedLayout:

@@ -158,6 +158,17 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="step",
+        types=("combine", "*.write", "*.put", "*.publish"),
+        path="layout.types",
+        version_1="values",
+        version_2="source",
+        release_0_5="source",
+        effect="With `source`, a Parquet or Excel file gets the source's column types instead of "
+        "strings for decimals and dates.",
+        applies=lambda step: _has_no_schema(step) and _text(step, "format") in ("parquet", "excel"),
+    ),
+    Default(
+        owner="step",
         types=("edi.send",),
         path="invalid_characters",
         version_1="warn",

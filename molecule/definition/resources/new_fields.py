@@ -31,6 +31,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "intents_per_commit"): 10,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,
+    ("*", "layout.types"): 10,
     ("*", "layout.wrong_counts"): 8,
     ("*", "on_same_path"): 8,
     ("*", "output.property"): 8,

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from molecule.formats.layout_validation import SettingsReader, named_columns
+from molecule.formats.layout_validation import SettingsReader, named_columns, uses_source_types
 
 ROWS_MAX: Final = 1_048_576
 COLUMNS_MAX: Final = 16_384
@@ -25,10 +25,12 @@ class ExcelLayout:
     """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
     skips_title: bool = True
     """True if `first_row` was not set, so the reader may find the header below a title."""
+    has_source_types: bool = True
+    """If False, a string is written as text even if its source declares a number or a date."""
 
 
 def excel_layout(settings: SettingsReader) -> ExcelLayout:
-    settings.reject_unknown("sheet", "header", "columns", "first_row", "kinds")
+    settings.reject_unknown("sheet", "header", "columns", "first_row", "kinds", "types")
     sheet = settings.text("sheet") if settings.has("sheet") else ""
     if sheet and not _SHEET.fullmatch(sheet):
         raise settings.error(
@@ -39,7 +41,8 @@ def excel_layout(settings: SettingsReader) -> ExcelLayout:
     columns, has_header = named_columns(settings)
     first_row = settings.integer("first_row", minimum=1, maximum=ROWS_MAX, default=1)
     kinds = column_kinds(settings, columns)
-    return ExcelLayout(sheet, columns, has_header, first_row, kinds, not settings.has("first_row"))
+    skips_title, has_source_types = not settings.has("first_row"), uses_source_types(settings)
+    return ExcelLayout(sheet, columns, has_header, first_row, kinds, skips_title, has_source_types)
 
 
 def column_kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]:

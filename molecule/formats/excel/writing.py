@@ -88,7 +88,8 @@ class _Writer:
             for at, name in enumerate(names):
                 if (value := row.get(name)) is None:
                     continue
-                kind = kinds.get(name, "")
+                is_text = not self._layout.has_source_types and isinstance(value, str)
+                kind = kinds.get(name, "text" if is_text else "")
                 if not kind and name in types and (source := _KINDS.get(parse(types[name]).family)):
                     try:
                         self._write(line, at, value, source)

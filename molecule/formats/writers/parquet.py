@@ -33,7 +33,7 @@ def write_parquet(
 ) -> None:
     """Write a file with the layout's columns first. Raises `StepError` (data)."""
     try:
-        _write(batches(), choose_columns(batches, layout.columns), write)
+        _write(batches(), choose_columns(batches, layout), write)
     except orjson.JSONEncodeError as error:
         raise data_error(f"format parquet: {error}", field="format") from None
     finally:

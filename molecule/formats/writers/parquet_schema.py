@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from molecule.component import sql_columns
 from molecule.expression.expression import data_error
+from molecule.formats.layouts import ParquetLayout
 from molecule.formats.writers import parquet_arrays
 from molecule.formats.writers.parquet_arrays import (
     DECIMAL_DIGITS_MAX,
@@ -27,20 +28,25 @@ def fields_of(rows: Rows) -> Mapping[str, Column]:
 
 
 def choose_columns(
-    batches: Callable[[], Iterable[Rows]], layout: Mapping[str, str]
+    batches: Callable[[], Iterable[Rows]], layout: ParquetLayout
 ) -> list[sql_columns.Column]:
     """Return the layout's columns, and then the other fields in order of appearance."""
     kinds: dict[str, set[str]] = {}
     declared: dict[str, set[str]] = {}
     for rows in batches():
         for name, column in fields_of(rows).items():
-            if name not in layout:
+            if name not in layout.columns:
                 _add_kinds(kinds.setdefault(name, set()), column)
                 declared.setdefault(name, set()).update(column.mixed or (column.declared,))
-    exact = _source_types(batches, {name: widest(one - {""}) for name, one in declared.items()})
+    types = {name: widest(one - {""}) for name, one in declared.items()}
+    if not layout.has_source_types:
+        # Values alone cannot tell bytes from base64 text, or a JSON null from a missing value.
+        kept = (Family.BINARY, Family.JSON)
+        types = {name: kind for name, kind in types.items() if parse(kind).family in kept}
+    exact = _source_types(batches, types)
     columns = [
         replace(column, kind=exact.get(column.name, column.kind.replace("HUGEINT", "DECIMAL(38)")))
-        for column in sql_columns.columns_of_types(kinds, layout)
+        for column in sql_columns.columns_of_types(kinds, layout.columns)
     ]
     _check_names([column.name for column in columns])
     return columns

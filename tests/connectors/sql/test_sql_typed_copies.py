@@ -1,6 +1,7 @@
 """A PostgreSQL table arrives with its values and types, through steps and through Parquet."""
 
 import pytest
+from pyarrow import parquet
 
 from molecule.model.settings.limits import Limits
 from tests.connectors.sql import test_sql_values_postgresql
@@ -66,3 +67,24 @@ async def test_an_array_of_bytes_survives_a_map(server):
     steps = f"steps: [{READ}, {{id: a, type: map, to: {{id: id, photos: photos}}}}, {WRITE}]"
     await Load(steps, {"db": ("sql", server.settings())}).outcome()
     assert await contents(server, "copied") == await contents(server, "original")
+
+
+@pytest.mark.parametrize(
+    ("language", "layout", "expected"),
+    [
+        (1, "{}", ["int64", "string", "binary"]),
+        (2, "{types: values}", ["int64", "string", "binary"]),
+        (1, "{types: source}", ["int32", "date32[day]", "binary"]),
+        (1, "{columns: {id: INTEGER}}", ["int32", "string", "binary"]),
+    ],
+)
+async def test_the_layout_chooses_the_types_of_a_file(server, tmp_path, language, layout, expected):
+    await server.run(
+        "DROP TABLE IF EXISTS original",
+        r"CREATE TABLE original AS SELECT 1 AS id, date '2026-03-01' AS day, '\xff'::bytea AS scan",
+    )
+    connections = {"db": ("sql", server.settings()), "files": ("file", f"{{root: {tmp_path}}}")}
+    write = f"{{id: b, type: file.write, {FILE}, format: parquet, layout: {layout}}}"
+    outcome = await Load(f"steps: [{READ}, {write}]", connections, language=language).outcome()
+    assert not outcome.error
+    assert list(map(str, parquet.read_schema(tmp_path / "rows.parquet").types)) == expected

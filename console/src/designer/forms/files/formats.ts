@@ -54,6 +54,10 @@ const TABLE: Record<string, FieldSchema> = {
   kinds: { ...mapOf(choiceOf(KINDS)), label: "Column types" },
   first_row: { ...INTEGER, minimum: 1, description: "The row at which the table starts." },
 };
+const WRITTEN_TYPES: FieldSchema = {
+  ...choiceOf({ source: "The source's types", values: "Decimals and dates as text" }),
+  label: "Types when writing",
+};
 const CSV = objectOf({
   delimiter: choiceOf({ "": "Automatic", ",": "Comma", ";": "Semicolon", "\t": "Tab", "|": "Bar" }),
   ...TABLE,
@@ -88,12 +92,15 @@ const FIXED_COLUMNS: FieldSchema = {
 const record = (description: string): FieldSchema => ({ ...TEXT, description });
 const LAYOUTS: Record<string, FieldSchema> = {
   csv: { ...CSV, isSection: true },
-  excel: { ...objectOf({ sheet: TEXT, ...TABLE }), isSection: true },
+  excel: { ...objectOf({ sheet: TEXT, ...TABLE, types: WRITTEN_TYPES }), isSection: true },
   json: {
     ...objectOf({ record: record("The list of records, such as `data/items`.") }),
     isSection: true,
   },
-  parquet: { ...objectOf({ columns: { ...mapOf(TEXT), label: "Column types" } }), isSection: true },
+  parquet: {
+    ...objectOf({ columns: { ...mapOf(TEXT), label: "Column types" }, types: WRITTEN_TYPES }),
+    isSection: true,
+  },
   avro: {
     ...objectOf({
       codec: { enum: ["deflate", "snappy", "zstandard", "bzip2", "xz", "none"] },
