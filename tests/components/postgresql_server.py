@@ -125,7 +125,7 @@ class Server:
 
 @asynccontextmanager
 async def running(
-    *, wal_level: str = "replica", programs: Path | None = None
+    *, wal_level: str = "replica", programs: Path | None = None, options: tuple[str, ...] = ()
 ) -> AsyncIterator[Server]:
     """Yield a new server. Skips the test if PostgreSQL is not installed."""
     programs = programs or find_programs()
@@ -150,7 +150,7 @@ async def running(
     )
     output, _ = await initdb.communicate()
     assert initdb.returncode == 0, output.decode()
-    server = Server(folder, servers.free_port(), programs, wal_level=wal_level)
+    server = Server(folder, servers.free_port(), programs, wal_level=wal_level, options=options)
     try:
         await server.start()
         yield server

@@ -1,0 +1,1 @@
+"""Run the same processes on a release and on the current code, and compare what arrives."""
