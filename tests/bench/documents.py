@@ -105,7 +105,7 @@ async def _run(
     """Run a process in a new worker, resuming from any checkpoint, and return its measurements."""
     kept = folder / name
     kept.mkdir(exist_ok=True)
-    head = f"molecule: 1\nprocess: {name}\ntrigger: {{type: manual}}\nsteps:"
+    head = f"molecule: 2\nprocess: {name}\ntrigger: {{type: manual}}\nsteps:"
     environment = {"environment": "bench", "connections": {"inbox": {"root": str(folder)}}}
     files = {
         f"processes/{name}.yaml": head + _STEPS[name],

@@ -14,7 +14,7 @@ ADDED: Final = Goal("console", "time added to a real read from a draft", "ms", 3
 
 _READS: Final = 21
 _NAME: Final = "draft-read"
-_DRAFT: Final = f"""molecule: 1
+_DRAFT: Final = f"""molecule: 2
 process: {_NAME}
 steps:
   - {{id: shape, type: map, to: {{name: name}}}}

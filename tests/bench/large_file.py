@@ -26,7 +26,7 @@ RATE: Final = Goal("large-file", "that CSV, first to last", "MB/s")
 _ENVIRONMENT: Final = "files"
 _HALF: Final = "half"
 _WITHIN_S: Final = 3_600.0
-_STEPS: Final = f"""molecule: 1
+_STEPS: Final = f"""molecule: 2
 process: load
 owner: bench@example.com
 trigger: {{type: manual}}

@@ -7,7 +7,7 @@ from typing import Final
 ENVIRONMENT: Final = "bench"
 BACKLOG_PROCESSES: Final = 20
 
-_HEAD: Final = """molecule: 1
+_HEAD: Final = """molecule: 2
 process: {name}
 owner: bench@example.com
 trigger: {{type: manual}}

@@ -36,7 +36,7 @@ SHARE: Final = Goal(
 ENVIRONMENT: Final = "servers"
 _WITHIN_S: Final = 600.0
 _HEAD: Final = (
-    "molecule: 1\nprocess: {name}\nowner: bench@example.com\ntrigger: {trigger}\nsteps:\n"
+    "molecule: 2\nprocess: {name}\nowner: bench@example.com\ntrigger: {trigger}\nsteps:\n"
 )
 _LOAD: Final = (
     _HEAD.format(name="load", trigger="{type: manual}")

@@ -34,7 +34,7 @@ for first in range(0, config["count"], 1000):
     emit("STATE", value={"next": first + 1000})
 """
 _PROCESS: Final = """
-molecule: 1
+molecule: 2
 process: NAME
 owner: bench@example.com
 trigger: {type: singer.tap, connection: NAME, streams: [orders]}

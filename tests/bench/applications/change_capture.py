@@ -38,7 +38,7 @@ _INSERT: Final = """
     FROM (SELECT i + {first} AS n FROM offsets) numbers
 """
 _PROCESS: Final = """
-molecule: 1
+molecule: 2
 process: {name}
 owner: bench@example.com
 trigger: {{type: sql.cdc, connection: {name}, {tables}, slot: bench, every: 50ms}}

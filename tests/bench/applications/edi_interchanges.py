@@ -25,7 +25,7 @@ ONE: Final = Goal(NAME, "4,000 EDI orders in one interchange", "s")
 MANY: Final = Goal(NAME, "4,000 EDI orders in 400 interchanges", "s")
 RATIO: Final = Goal(NAME, "400 EDI interchanges, relative to one", "times", 2)
 
-_HEAD: Final = "molecule: 1\ntrigger: {type: manual}\n"
+_HEAD: Final = "molecule: 2\ntrigger: {type: manual}\n"
 _RECEIVE: Final = """process: receive
 steps:
   - {id: read, type: file.read, connection: files, path: orders.x12, format: bytes}

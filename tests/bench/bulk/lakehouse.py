@@ -21,7 +21,7 @@ _JOBS: Final = [
     for name in _FORMATS
 ]
 _PROCESS: Final = """
-molecule: 1
+molecule: 2
 process: {name}
 steps:
   - {{id: read, type: sql.query, connection: source, statement: SELECT * FROM orders}}

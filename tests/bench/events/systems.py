@@ -71,7 +71,7 @@ class Systems:
 
     async def deploy(self, site: BenchCluster, **processes: tuple[dict[str, Any], ...]) -> None:
         """Deploy processes, each given as its trigger followed by its steps."""
-        header = {"molecule": 1, "owner": "bench@example.com"}
+        header = {"molecule": 2, "owner": "bench@example.com"}
         files = {
             name: json.dumps(header | {"process": name, "trigger": trigger, "steps": steps})
             for name, (trigger, *steps) in processes.items()

@@ -6,7 +6,7 @@ from typing import Any
 from molecule.cli.client.polling import poll_until
 from tests.bench.bench_cluster import BenchCluster
 
-_PROCESS = """molecule: 1
+_PROCESS = """molecule: 2
 process: process-{number}
 owner: bench@example.com
 trigger: {{type: http.listen, path: /process-{number}, via_hub: true}}

@@ -51,7 +51,7 @@ def repository() -> dict[str, str]:
         files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: {connector}\n"
     for name, steps in _STEPS.items():
         trigger = _TRIGGERS.get(name, {"type": "manual"})
-        process = {"molecule": 1, "process": name, "trigger": trigger, "steps": steps}
+        process = {"molecule": 2, "process": name, "trigger": trigger, "steps": steps}
         if name == _TRACKED:
             process["options"] = {"track": {"line": "line_id"}}
         files[f"processes/{name}.yaml"] = json.dumps(process)

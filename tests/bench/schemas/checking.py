@@ -33,7 +33,7 @@ def _files(run: int) -> dict[str, bytes]:
     numbers = range(run * _STEP_COUNT, (run + 1) * _STEP_COUNT - 1)
     steps = [_STEPS[number % len(_STEPS)].replace("N", str(number)) for number in numbers]
     steps.append("type: split, path: line")
-    text = "molecule: 1\nprocess: long\nowner: bench\n"
+    text = "molecule: 2\nprocess: long\nowner: bench\n"
     text += "trigger: {type: http.listen, path: /orders, schema: order}\nsteps:\n"
     text += "".join(f"  - {{id: s{index}, {step}}}\n" for index, step in enumerate(steps))
     return {

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: api-load
 owner: bulk@example.com
 trigger: {type: manual}

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: csv-load
 owner: bulk@example.com
 trigger: {type: manual}

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: reconciliation
 owner: bulk@example.com
 trigger: {type: manual}

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: table-copy
 owner: bulk@example.com
 trigger: {type: manual}
