@@ -21,7 +21,7 @@ from molecule.definition.authoring import (
 )
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
 from molecule.definition.authoring.overwritten_files import FILE_WATCHES
-from molecule.definition.process import fast_failover
+from molecule.definition.process import fast_failover, language_versions
 from molecule.definition.process.checks.volatile_checks import VOLATILE
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
@@ -102,6 +102,7 @@ def lint_parsed(
         *_suggest_fast_failover(read.definitions.values(), roots),
         *_suggest_key_tables(read.definitions.values(), roots),
         *_suggest_if_grown(read.definitions.values(), roots),
+        *_suggest_newer_defaults(read.definitions.values()),
     ]
     with_schemas = {each.file for each in read.definitions.values() if each.schemas}
     other_warnings: list[Finding] = []
@@ -162,6 +163,21 @@ def _suggest_if_grown(
             what = "if a file grows after it was read, all its records run again"
             hint = "set `if_grown: new_records`, or `all_records` to hide this suggestion"
             yield Finding(definition.file, node.line, node.column, "trigger", what, hint)
+
+
+def _suggest_newer_defaults(definitions: Iterable[ProcessDefinition]) -> Iterator[Finding]:
+    """Point out each default of an older language version, unless it warns when it matters."""
+    for definition in definitions:
+        for setting in definition.omitted_settings:
+            row = setting.default
+            newest = row.value_in(language_versions.LATEST)
+            if setting.value not in ("warn", newest):
+                what = f"this language version implies `{setting.yaml}`. {row.effect.rstrip('.')}"
+                hint = (
+                    f"set `{row.path}` to `{language_versions.as_text(newest)}`, "
+                    f"or to `{language_versions.as_text(setting.value)}` to hide this suggestion"
+                )
+                yield Finding(setting.file, *setting.position, setting.subject, what, hint)
 
 
 def _load_root(files: Mapping[str, bytes], path: str, limits: Limits) -> YamlNode | None:
