@@ -13,8 +13,10 @@ from aiohttp.test_utils import RawTestServer
 from molecule import sdk
 from molecule.component.paging import perform_all
 from molecule.component.registry import discover
+from molecule.config import Limits
 from molecule.connectors.file.read import PART_BYTES
 from molecule.definition import network_dependencies, package
+from molecule.definition.process.parser import parse_process
 from molecule.definition.resources import destinations
 from molecule.sdk import http, testing
 from tests.components.guide import shown_files
@@ -47,12 +49,16 @@ class Desk(SNIPPETS.Desk):
     test_path = "/me"
 
 
-def make_operation(base, request=None, fields="", **members):
+def make_operation(base, request=None, fields="", version=2, **members):
     if request:
         members["prepare"] = lambda *_: request
     declare = sdk.operation("desk.it", base.spec("It.", example=EXAMPLE))
     registry = registry_with(Desk, declare(type("It", (base,), members)))
-    return testing.make_step(f"{{type: desk.it, connection: c, {fields}}}", registry).component
+    step = f"{{id: it, type: desk.it, connection: c, {fields}}}"
+    text = f"molecule: {version}\nprocess: p\nsteps: [{step}]"
+    parsed = parse_process(text.encode(), "p.yaml", registry, Limits())
+    assert parsed.definition, "\n".join(map(str, parsed.findings))
+    return parsed.definition.steps[0].component
 
 
 class Api:
@@ -290,7 +296,7 @@ async def test_language_version_1_outputs_a_graphql_error_that_later_steps_can_s
     request = http.api_request("POST", "/graphql", body={"query": "{ ticket { id } }"})
     body = {"data": {"ticket": None}, "errors": [{"message": "Not found"}]}
     api.responses.append(json(body))
-    running = api.run(make_operation(base, request, fields))
+    running = api.run(make_operation(base, request, fields, version=1))
     if fails:
         assert (await failure(running)).error_code == "graphql_error"
     else:

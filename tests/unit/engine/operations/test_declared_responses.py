@@ -56,7 +56,7 @@ def test_a_catch_can_send_another_response():
 
 @pytest.mark.parametrize(("last", "state"), [("1", "COMPLETED"), ("'x'", "FAILED")])
 async def test_every_row_of_a_long_result_is_checked(monkeypatch, last, state):
-    head = f"molecule: 1\nprocess: load\ntrigger: {{type: http.listen, result: list, {TRIGGER}}}\n"
+    head = f"process: load\ntrigger: {{type: http.listen, result: list, {TRIGGER}}}\n"
     monkeypatch.setattr(loads, "_HEAD", head)
     load = loads.Load(
         f"""steps:
