@@ -13,7 +13,9 @@ _MIRRORS: Final = ("tests/", "tests/unit/", "tests/adapters/", "tests/components
 """The folders that repeat the layout of `molecule/`."""
 _SIMULATED: Final = ("tests/simulation/", "tests/properties/")
 ALSO_TESTED_IN: Final = {
+    ".ci/": ("tests/tidy/",),
     "chaos/": ("tests/adapters/chaos_runner/", "tests/adapters/crashpoints/", "tests/unit/chaos"),
+    "docs/": ("tests/tidy/test_website.py",),
     "docs/examples/": ("tests/unit/boomi/", "tests/adapters/rehearsal/"),
     "docs/patterns/": ("tests/cluster/test_patterns.py",),
     "docs/tutorial.md": ("tests/cluster/test_tutorial.py",),
@@ -34,6 +36,7 @@ ALSO_TESTED_IN: Final = {
     "molecule/support/": ("tests/adapters/", "tests/connectors/"),
     "molecule/triggers/": ("tests/connectors/",),
     "proto/": ("tests/adapters/rpc/",),
+    "tools/": ("tests/tidy/",),
 }
 """The tests of a folder that are not in a folder of the same name, by path prefix."""
 

@@ -39,7 +39,7 @@ class SlowList:
     def has(self, nodeid: str) -> bool:
         """Return whether the most specific entry for a test or file lists it as slow."""
         path = nodeid.partition("::")[0]
-        names = [nodeid.partition("[")[0], path]
+        names = [nodeid, nodeid.partition("[")[0], path]
         while path := path.rpartition("/")[0]:
             names.append(f"{path}/")
         return next((self.entries[name] for name in names if name in self.entries), False)
