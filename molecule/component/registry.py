@@ -228,11 +228,16 @@ def discover(
     extensions: bool = True,
     expressions: Engine | None = None,
 ) -> Registry:
-    """Return a registry of the components in `packages` and, by default, in extensions."""
+    """Return a registry of the components in `packages` and, by default, in extensions.
+
+    The package `molecule.triggers` stands for all built-in triggers, including those of connectors.
+    """
     registry = Registry() if expressions is None else Registry(expressions=expressions)
     scanned = built_in_components() if packages == BUILT_IN else _scan(packages)
     registry.steps.update(scanned.steps)
     registry.connectors.update(scanned.connectors)
+    if "molecule.triggers" in packages:
+        registry.triggers.update(built_in_components().triggers)
     registry.triggers.update(scanned.triggers)
     registry.protocols.update(scanned.protocols)
     if extensions:

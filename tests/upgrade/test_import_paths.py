@@ -4,6 +4,7 @@ import importlib
 
 import pytest
 
+from molecule.component.registry import discover
 from molecule.former_paths import MOVED, current_name
 from tests.upgrade import releases
 
@@ -20,6 +21,11 @@ def test_every_moved_module_of_the_release_is_the_current_module():
         module = importlib.import_module(former)
         assert module is importlib.import_module(current)
         assert module.__spec__.name == current
+
+
+def test_discovery_finds_components_by_their_former_packages():
+    assert {"kafka", "http.listen"} <= set(discover(("molecule.triggers",)).triggers)
+    assert "as2.send" in discover(("molecule.extensions.as2",)).steps
 
 
 def test_no_former_path_hides_a_current_module():
