@@ -18,6 +18,8 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId
 
+BAD_RECORDS = "bad_records"
+"""The field of `$trigger` in which a file's first document counts the unreadable records."""
 TRIGGER_PROPERTY = "trigger"
 """The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
 PER_MESSAGE = Field.choice(

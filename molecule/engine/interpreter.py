@@ -34,6 +34,7 @@ from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
     redriven_variables,
+    set_aside_rows,
     step_accounting,
     variable_access,
 )
@@ -375,6 +376,7 @@ def _place_inputs(run: Run) -> None:
     inputs, error = DocumentList(documents), run.parent_context.error
     run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
     step_accounting.on_start(run, inputs)
+    set_aside_rows.on_start(run)
     if inputs.has_batches:
         progress.of(run)
     if run.facts.begins_at:

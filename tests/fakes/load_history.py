@@ -54,12 +54,13 @@ class LoadHistory:
         return load
 
     def check_snapshot(self):
-        """Check that the key sets survive a snapshot."""
+        """Check that the key sets and baselines survive a snapshot."""
         state, restored = self.machine.state, ClusterState()
         for table, key, value in state_encoder.all_rows(state):
-            if table == "key_sets":
+            if table in ("key_sets", "baselines"):
                 state_decoder.READERS[table](restored, key, value)
         assert (restored.key_sets, restored.held_key_sets) == (state.key_sets, state.held_key_sets)
+        assert restored.baselines == state.baselines
 
 
 class _NamedLoad(Load):

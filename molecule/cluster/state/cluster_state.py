@@ -15,10 +15,10 @@ from molecule.cluster.state.execution import (
     NO_INCARNATION,
     NO_NODE,
     NO_TOKEN,
+    Baseline,
     EndedExecution,
     Execution,
     PayloadSummary,
-    StoredSet,
 )
 from molecule.cluster.state.key_index import KeyIndex
 from molecule.cluster.state.records.access import SITES_ONLY_KIND, AccessRecords
@@ -494,7 +494,7 @@ class ClusterState:
     """The unfinished retries and redrives of each origin, in acceptance order."""
     items_bytes: dict[str, int] = field(default_factory=dict)
     """Total size of all queues, by environment."""
-    baselines: dict[tuple[str, ProcessName, str], StoredSet] = field(default_factory=dict)
+    baselines: dict[tuple[str, ProcessName, str], Baseline] = field(default_factory=dict)
     """The set of documents that each `diff` step compares against, by environment, process and
     step.
     """

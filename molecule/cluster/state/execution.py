@@ -175,16 +175,55 @@ class StoredSet(NamedTuple):
         return [reference.digest for reference in self.references]
 
 
+class Baseline(NamedTuple):
+    """The sets whose documents the target of a `diff` step may hold. A cursor has only one."""
+
+    settled: StoredSet | None = None
+    """The set of the last execution that completed."""
+    unsettled: tuple[StoredSet, ...] = ()
+    """The sets of other executions, which may have written any of their changes."""
+    undelivered: tuple[int, ...] = ()
+    """The positions of the dead letters among the changes from `previous` to `settled`."""
+    previous: StoredSet | None = None
+    source: str = ""
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the target holds exactly the settled set."""
+        return not (self.unsettled or self.undelivered)
+
+    @property
+    def sets(self) -> list[StoredSet]:
+        """All sets that must stay in the store."""
+        return list(filter(None, (self.settled, self.previous, *self.unsettled)))
+
+    @property
+    def digests(self) -> list[Digest]:
+        """The digests of the documents that hold `sets`."""
+        return [digest for one in self.sets for digest in one.digests]
+
+
 class SetComparison(NamedTuple):
     """The documents that an execution gave a `diff` step, and the baseline to compare with."""
 
     submitted: StoredSet
-    before: StoredSet | None
+    before: Baseline
+    name: str = ""
+    """The baseline's name, if it is not the step's path."""
+    has_target: bool = False
+    source: str = ""
+    merged: StoredSet | None = None
+    """One set that can replace all sets of an uncertain `before`."""
+
+    @property
+    def sets(self) -> list[StoredSet]:
+        """All sets that must stay in the store."""
+        return list(filter(None, (self.submitted, *self.before.sets, self.merged)))
 
     @property
     def digests(self) -> list[Digest]:
-        """The digests of the documents that hold both sets."""
-        return [*self.submitted.digests, *(self.before.digests if self.before else ())]
+        """The digests of the documents that hold `sets`."""
+        return [digest for one in self.sets for digest in one.digests]
 
 
 @dataclass(slots=True)

@@ -86,6 +86,12 @@ class LongList:
     """Like `StepContext.reject`. A document that is rejected repeatedly counts once."""
     is_in_memory: bool = False
     """Whether the output is held in memory, so that the step must limit its length."""
+    amend_baseline: Callable[[str, bytes, Sequence[DocumentRef], str], bytes] = field(
+        default=_needs_cluster, kw_only=True
+    )
+    """Like `exchange_baseline`, for a later stage of the comparison of a `diff` step."""
+    missing_keys: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """The keys of the rows that were set aside before a `diff` step. An unknown key is empty."""
 
     def row_bytes(self, rows: Rows) -> int:
         """Return the mean size that counts against a step's memory if it keeps these rows."""

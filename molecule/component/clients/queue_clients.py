@@ -1,10 +1,11 @@
 """The cluster clients and value types for queues, `collect` and `diff`."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Reply
-from molecule.model.document import Document
+from molecule.model.document import Document, DocumentRef
 from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
@@ -116,9 +117,26 @@ class Comparer(Protocol):
     Repeating a call with the same effect key applies it once and returns the same result.
     """
 
-    async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
-        """Return the `diff` step's previous set of documents, or empty bytes if it has none.
+    async def compare(
+        self,
+        step: str,
+        new_set: bytes,
+        *,
+        effect_key: EffectKey,
+        parts: Sequence[DocumentRef] = (),
+        stage: str = "",
+    ) -> bytes:
+        """Return the step's previous set, an `UncertainBaseline`, or empty bytes if it has none.
 
-        `new_set` replaces the previous set when the execution completes.
+        `new_set` replaces the previous set when the execution completes. With a `stage`, the call
+        adds to the step's last comparison, and returns empty bytes.
         """
+        ...
+
+    async def keep_part(self, content: bytes) -> DocumentRef:
+        """Store a part of a set."""
+        ...
+
+    async def fetch_part(self, part: DocumentRef) -> bytes:
+        """Return a set or one of its parts."""
         ...

@@ -357,6 +357,29 @@ class RereadPlan:
 
 
 @dataclass(frozen=True, slots=True)
+class BaselinePlan:
+    """The stored baseline of a `diff` step or a cursor."""
+
+    name: str
+    """A name that stays the same if the step moves into or out of a block."""
+    source: str = ""
+    """A digest of the reads and the key of a `diff`. Empty if another `diff` has the same."""
+    has_target: bool = False
+    """Whether later steps write the changes of a `diff`."""
+    resends: bool = False
+    """Whether they all overwrite, so that a dead letter's change can safely be output again."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProgressPlan:
+    """The steps, by path, that remember how far a load has come; see `progress_plan.py`."""
+
+    baselines: Mapping[str, BaselinePlan] = field(default_factory=dict)
+    whole_lists: tuple[StepNode, ...] = ()
+    """The steps that take a missing row for a deleted one."""
+
+
+@dataclass(frozen=True, slots=True)
 class StepFlow:
     """The position of a step in the flow of records."""
 
@@ -413,6 +436,7 @@ class ProcessDefinition:
     """False if no `try` in the process has `retries`."""
     rereads: RereadPlan = field(default_factory=RereadPlan)
     flow: RecordFlow = field(default_factory=RecordFlow)
+    progress: ProgressPlan = field(default_factory=ProgressPlan)
     versioned_settings: tuple[VersionedSetting, ...] = ()
     """The settings whose defaults depend on the language version, also in called processes."""
 

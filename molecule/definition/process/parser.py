@@ -16,6 +16,7 @@ from molecule.definition.process import (
     compensation,
     fast_failover,
     message_batches,
+    progress_plan,
     record_flow,
     rereads,
     row_reports,
@@ -179,6 +180,7 @@ class _ProcessParser:
             versioned_settings=tuple(dict.fromkeys(self.steps.defaults.settings)),
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
+            progress=progress_plan.plan(steps, trigger),
             state=variables.read(
                 self.root, self.steps, options=options, trigger=trigger, steps=steps
             ),

@@ -36,6 +36,11 @@ def combines(step: StepNode) -> bool:
     return step.spec.per == "list" and not step.spec.keeps
 
 
+def replaces_rows(step: StepNode) -> bool:
+    """Return whether the step deletes the rows of its target that its list lacks."""
+    return bool(getattr(step.component, "runs_when_empty", False))
+
+
 def flattens(step: StepNode) -> bool:
     """Return whether the step is a `map` that splits each document into rows."""
     return step.built_in_type == "map" and bool(step.config.texts("flatten"))

@@ -200,7 +200,7 @@ class Committer:
         run.reported_failed = run.documents_failed
         environment_values.release_if_unneeded(run)
         checkpoint = self._checkpoint(run) if is_resumable else None
-        is_held = run.held.reasons and state is ExecutionState.COMPLETED and not run.facts.part_of
+        is_held = bool(run.held) and state is ExecutionState.COMPLETED and not run.facts.part_of
         if is_held:
             undelivered_rows.record_in_timeline(run)
         is_kept = state is ExecutionState.FAILED and run.facts.keeps_resume_point

@@ -115,7 +115,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["may_repeat"] = True
     if run.load is not None:
         tree[load_progress.FIELD] = run.load
-    if run.held.reasons:
+    if run.held:
         tree["held"] = run.held.encode()
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal

@@ -24,6 +24,7 @@ from molecule.engine.flow import (
     early_return,
     error_catching,
     in_doubt_branches,
+    set_aside_rows,
     step_outcomes,
     undelivered_rows,
 )
@@ -117,6 +118,7 @@ def start_paths(
         frame.lost.update(filterfalse(run.lists.searchable(present).find, absent))
     for name in filter(waiting.get, node.spec.closed_paths):
         failure_accounting.set_aside(run, node, waiting[name].items, Kind.CAUGHT, name)
+        set_aside_rows.on_rejected(run, node, waiting[name])
     only_routes = node.built_in_type in ("decision", "route") and inputs.has_batches
     if (
         only_routes

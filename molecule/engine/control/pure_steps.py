@@ -112,6 +112,7 @@ def proceed(run: Run, frame: Batched) -> None:
             key_ends,
             carry=carry(run, sequence, node),
             has_dead_letters=run.dead_letter_count > 0,
+            missing_keys=frozenset(run.held.missing.get(node.path, ())),
         ),
     )
 

@@ -140,10 +140,14 @@ def _join_list(run: Run, sequence: Sequence, node: StepNode) -> bool:
     """Make a short list the one input of its operation; return False if no request follows."""
     is_empty = step_contexts.empty_id_suffix(node) in sequence.documents[0].id
     rejects_rows = run.facts.batches and error_catching.rejects_rows(sequence, node)
-    needs_rows = rejects_rows or (run.facts.batches and run.ledger.journal is not None)
+    lacks_rows = bool(run.held.missing.get(node.path))
+    needs_rows = rejects_rows or (
+        run.facts.batches and (lacks_rows or run.ledger.journal is not None)
+    )
     if needs_rows and not is_empty and unpacking.takes_whole_batches(node):
         _start_as_batches(run, sequence, node)
         return False
+    sequence.is_incomplete |= lacks_rows  # A request has no way to leave out their keys.
     if failure := whole_list_operations.join(sequence, node):
         run.fail_step(sequence, failure)
     return failure is None

@@ -18,6 +18,7 @@ from molecule.engine.flow import (
     dead_letter_parents,
     error_catching,
     located_rows,
+    set_aside_rows,
     undelivered_rows,
 )
 from molecule.engine.flow.incomplete_lists import mark_missing
@@ -230,6 +231,7 @@ def dead_letter_records(
             mark_missing(sequence, is_wanted=is_dropped)
             run.register_parent(sequence, document)
             run.count_output(node, block.count)
+            set_aside_rows.on_unread(run, node)
         kind = Kind.DROPPED if is_dropped else Kind.REJECTED
         failure_accounting.on_refused(run, node, parent, block, kind)
         if is_dropped:
@@ -238,6 +240,7 @@ def dead_letter_records(
         run.failure_share.note_records(record.position + block.count)
         child = parent.child(record.position, record.value)
         run.note_failure(node, child, None)
+        undelivered_rows.on_dead_letter(run, node, document)
         rejected = dead_letter_parents.attach(run, sequence, child, block.count)
         failure = rejected_records.failure_of(record, node.path)
         run.dead_letter(rejected, failure, stood_at=stood_at, counts=counts, records=block)

@@ -7,12 +7,13 @@ delivered, deliberately filtered or handled, or kept as a dead letter.
 """
 
 from collections.abc import Iterable, Iterator
-from itertools import dropwhile
+from itertools import dropwhile, takewhile
 from typing import Final
 
+from molecule.component import document_lists
 from molecule.definition.process import state_usage, step_roles
 from molecule.definition.process.model import OnError, OutputMode, StepNode
-from molecule.engine.flow import dead_letter_parents, step_contexts
+from molecule.engine.flow import dead_letter_parents, set_aside_rows, step_contexts
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
@@ -46,6 +47,10 @@ def on_error_applied(
 ) -> None:
     """Account for a document whose failure a step's `on_error` handles."""
     frame, is_kept = sequence.inner, node.on_error in _DEAD_LETTERS
+    if is_kept:
+        on_dead_letter(run, node, document)
+    elif node.on_error is OnError.DROP and run.process.definition.progress.whole_lists:
+        set_aside_rows.on_dropped(run, node, document, is_row_error=_is_row_error(run, failure))
     if not _has_progress(run) or node.config.in_verify or enclosing_compensation(sequence):
         return
     if isinstance(frame, Scope):
@@ -62,11 +67,26 @@ def on_error_applied(
     _hold(run, sequence, failure, [document], are_inputs_lost=is_lost, is_kept=is_kept)
 
 
+def on_dead_letter(run: Run, node: StepNode, document: Document) -> None:
+    """Have the next execution output a change of `diff` again, if that is safe."""
+    for path, plan in run.process.definition.progress.baselines.items():
+        _, is_change, rest = document.id.partition(f"{document_lists.packed_id('', path)}.")
+        if not (plan.resends and is_change):
+            continue
+        later = step_roles.after(run.process.definition.steps, path)
+        between, position = takewhile(lambda step: step is not node, later), rest.partition(".")[0]
+        if position.isdecimal() and not any(map(step_roles.combines, between)):
+            run.held.add_undelivered(path, [int(position)])
+        else:
+            run.held.reasons.setdefault(path, f"step {node.path} made a dead letter of changes")
+
+
 def on_caught(
     run: Run, block: Try, catch: str, documents: DocumentList, failure: Failure | None = None
 ) -> None:
     """Account for the inputs of a catch. Without `failure`, each has its own."""
     node, is_watch = block.node, run.process.definition.trigger.type in _WATCHES
+    set_aside_rows.on_caught(run, node, catch, documents)
     if not (is_watch or _has_progress(run)) or node.config.in_verify:
         return
     if enclosing_compensation(block.sequence):

@@ -123,7 +123,7 @@ def pack_result(
         head["tally"] = run.ledger.encode()
     if run.keeps_failure_share:
         head["failure_share"] = run.failure_share.encode()
-    if run.held.reasons:
+    if run.held:
         head["held"] = run.held.encode()
     if run.caught_errors:
         head["caught_errors"] = run.caught_errors

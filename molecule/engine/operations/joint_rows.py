@@ -63,7 +63,7 @@ def _gap(run: Run, sequence: Sequence, node: StepNode) -> str:
         if repeats and node.component.has_fixed_target:
             return _IN_LOOP
         in_loop |= repeats
-    return ""
+    return "a row was set aside before this step" if run.held.missing.get(node.path) else ""
 
 
 def rule_out_partial_retries(frame: Effects) -> None:

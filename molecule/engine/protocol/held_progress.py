@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.model.encoding.key_sets import digest
 
 _EFFECTS_MAX: Final = 4_000
+_ROWS_MAX: Final = 4_000
 
 
 @dataclass(slots=True)
@@ -18,6 +19,32 @@ class HeldProgress:
     effects: set[str] = field(default_factory=set)
     """The digests of the effect keys whose `dedup` claims are released."""
     all_claims: bool = False
+    undelivered: dict[str, set[int]] = field(default_factory=dict)
+    """For each `diff` step, the positions of its changes that became dead letters."""
+    missing: dict[str, set[str]] = field(default_factory=dict)
+    """For each step that needs a whole list, the keys of the rows that were set aside before it.
+    An unknown key is empty.
+    """
+
+    def __bool__(self) -> bool:
+        """Return whether there is anything to store."""
+        return bool(self.reasons or self.undelivered or self.missing)
+
+    def add_undelivered(self, step: str, positions: Iterable[int]) -> None:
+        """Note changes that must come again. If they are too many, hold back the whole step."""
+        if step not in self.reasons:
+            self.undelivered.setdefault(step, set()).update(positions)
+            if len(self.undelivered[step]) > _ROWS_MAX:
+                del self.undelivered[step]
+                self.reasons[step] = "thousands of changes became dead letters"
+
+    def add_missing(self, step: str, keys: Iterable[str]) -> None:
+        """Note the keys of rows that were set aside. If they are too many, they are unknown."""
+        known = self.missing.setdefault(step, set())
+        if "" not in known:
+            listed = list(islice(keys, _ROWS_MAX + 1))
+            is_unknown = "" in listed or len(known) + len(listed) > _ROWS_MAX
+            self.missing[step] = {""} if is_unknown else known.union(listed)
 
     def release_claims(self, effect_keys: Iterable[str] | None) -> None:
         """Release the claims of these effects, or all claims if they are unknown or too many."""
@@ -31,7 +58,13 @@ class HeldProgress:
     def encode(self) -> dict[str, Any]:
         """Return the data for a checkpoint, or for the result of a child execution."""
         reasons = list(map(list, self.reasons.items()))
-        return {"reasons": reasons, "effects": sorted(self.effects), "all_claims": self.all_claims}
+        return {
+            "reasons": reasons,
+            "effects": sorted(self.effects),
+            "all_claims": self.all_claims,
+            "undelivered": {step: sorted(rows) for step, rows in self.undelivered.items()},
+            "missing": {step: sorted(keys) for step, keys in self.missing.items()},
+        }
 
     def add(self, encoded: Mapping[str, Any] | None) -> None:
         """Add what `encode` has returned."""
@@ -39,3 +72,7 @@ class HeldProgress:
             self.reasons = dict(encoded["reasons"]) | self.reasons
             self.effects.update(encoded["effects"])
             self.release_claims(None if encoded["all_claims"] else ())
+            for step, positions in encoded.get("undelivered", {}).items():
+                self.add_undelivered(step, positions)
+            for step, keys in encoded.get("missing", {}).items():
+                self.add_missing(step, keys)

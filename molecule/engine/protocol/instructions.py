@@ -206,6 +206,7 @@ class RunBatches:
     carry: Literal["", "start", "resume"] = ""
     """Whether a list step keeps its final state for redrives, or continues from that state."""
     has_dead_letters: bool = False
+    missing_keys: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

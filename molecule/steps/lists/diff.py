@@ -1,15 +1,17 @@
 """The `diff` step: find what changed since the previous complete list."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import uuid
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain, compress, islice
+from functools import partial
+from itertools import chain, compress, islice, starmap
 from typing import Any, Final, TypeVar
 
 from molecule.component import document_lists
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.list_builder import SHORT_LIST_MAX, Spilled
+from molecule.component.batches.list_builder import SHORT_LIST_MAX, InMemory
 from molecule.component.batches.list_step import reject_rows
 from molecule.component.batches.mapping import evaluate_column, keys_and_errors
 from molecule.component.clients.queue_clients import Comparer
@@ -23,15 +25,19 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import StepError
 from molecule.model.field_types import FieldTypes, nest
+from molecule.model.naming.ids import EffectKey
 from molecule.steps.lists import diff_entries
-from molecule.steps.lists.diff_entries import Entry, are_equal, change, to_text
+from molecule.steps.lists.diff_comparison import Comparison, entries_of
+from molecule.steps.lists.diff_entries import are_equal, change, to_text
 
 _Entry = tuple[str, Any, Any]
 """A document's key, its value and the part of the value that is compared."""
 _Result = TypeVar("_Result")
 _ON_LOOP_MAX: Final = 500
+_REMOVED_IN_MEMORY_MAX: Final = 100_000
 
 
 @operation(
@@ -61,7 +67,8 @@ _ON_LOOP_MAX: Final = 500
         ),
         across_failover=(
             "The node that takes over compares with the same previous list. The new list "
-            "replaces the previous one when the execution completes."
+            "replaces the previous one when the execution completes. If it does not, the next "
+            "execution also outputs the keys that it may have changed."
         ),
         example=Example(
             config="{type: diff, by: id}",
@@ -91,6 +98,7 @@ class Diff:
     def __init__(self, config: Config) -> None:
         self._by = config.expression("by")
         self._compare = config.optional_expression("compare")
+        self._item = diff_entries.COMPARED if self._compare else diff_entries.VALUE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request that holds every document of the list with its `by` key."""
@@ -114,8 +122,8 @@ class Diff:
         encoded = await run(payload.encode_value, entries)
         call.before_send()
         baseline = await client.compare(request.body["step"], encoded, effect_key=call.effect_key)
-        if diff_entries.is_in_parts(baseline):
-            return await self._compare_with_long_list(request, baseline, call)
+        if is_uncertain(baseline) or diff_entries.is_in_parts(baseline):
+            return await self._compare_in_key_order(client, request, baseline, call)
         changes = await run(self._changes, entries, baseline)
         types = _change_types(request.body.get("types", {}))
         return Reply(tuple(changes), f"{request.target}: {len(changes)} changed", types=types)
@@ -124,68 +132,82 @@ class Diff:
         """Sort the list by key, store it in parts, and merge it with the baseline."""
         head = next(source.batches()).slice(0, 1)
         first, step_path = head.documents()[0], source.context(head).step
-        rejected: set[str] = set()
+        rejected = set(source.missing_keys)
         types: dict[str, str] = {}
         copies = [source.spill(part) for part in self._parts(source, rejected, types)]
-        baseline = _submit(source, step_path, copies)
+        amend = partial(source.amend_baseline, step_path)
+        comparison = Comparison(self._item, source.spill, source.keep, source.fetch, amend)
+        stored = comparison.store(copies, is_long=source.count > SHORT_LIST_MAX)
+        previous = comparison.previous(source.exchange_baseline(step_path, *stored))
         if rejected:
-            previous = diff_entries.in_key_order(baseline, source.fetch)
-            copies = _with_rejected(source, copies, previous, rejected)
-            baseline = _submit(source, step_path, copies)
-        previous = diff_entries.in_key_order(baseline, source.fetch)
+            copies, kept = comparison.with_rejected(copies, previous(), rejected)
+            if kept and "" in rejected:
+                source.context(head).log(
+                    f"warning: {kept} missing keys do not count as removed yet, because a row with "
+                    "an unknown key was set aside; correct that row at its source"
+                )
         parent, count = document_lists.packed_id(first.id, step_path), 0
-        for values in self._merge(_entries(copies), previous, source.spill):
+        for pairs in comparison.changes(entries_of(copies), previous()):
+            values = list(starmap(diff_entries.change_of, pairs))
             rows = Rows.of_values(values, _change_types(types))
             yield replace(rows, parent=parent, first=count, properties=first.properties)
             count += len(values)
 
     def _changes(self, entries: list[_Entry], baseline: bytes) -> list[dict[str, Any]]:
-        last: list[_Entry] = payload.decode_value(baseline) if baseline else []
-        before = {key: (value, compared) for key, value, compared in last}
+        last: list[list[Any]] = payload.decode_value(baseline) if baseline else []
+        before = {entry[0]: entry[1:] for entry in last}
+        doubts = {entry[0]: entry[-1] for entry in last if entry[3:]}
         changes = []
         for key, value, compared in entries:
             previous = before.pop(key, None)
-            if previous is None:
+            if previous is None or doubts.get(key) == "added":
                 changes.append(change("added", key, value, None))
-            elif not (
+            elif key in doubts or not (
                 are_equal(compared, previous[1]) if self._compare else are_equal(value, previous[0])
             ):
                 changes.append(change("changed", key, value, previous[0]))
-        removed = [change("removed", key, None, value) for key, (value, _) in before.items()]
+        removed = [change("removed", key, None, value) for key, (value, *_) in before.items()]
         return changes + removed
 
-    async def _compare_with_long_list(
-        self, request: Request, baseline: bytes, call: CallContext
+    async def _compare_in_key_order(
+        self, client: Comparer, request: Request, baseline: bytes, call: CallContext
     ) -> Reply:
         """Compare a list that is in memory with a baseline that may not fit there."""
-        loop, builder, fetch = asyncio.get_running_loop(), call.list_builder, call.fetch
-        if builder is None or fetch is None:
-            raise StepError(
-                "the previous list is stored in batches, which this step can only read with the "
-                "default `output`; remove `output`, or give the step a new id to start again",
-                error_class=ErrorClass.PERMANENT,
-                error_code="invalid",
-            )
+        loop, builder = asyncio.get_running_loop(), call.list_builder
 
-        async def fetch_part(part: DocumentRef) -> bytes:
-            content = await fetch(part)
-            if call.rolling_timeouts is not None:
-                call.rolling_timeouts.restart()
-            return content
+        def wait_for(work: Coroutine[Any, Any, _Result]) -> _Result:
+            async def with_new_timeout() -> _Result:
+                result = await work
+                if call.rolling_timeouts is not None:
+                    call.rolling_timeouts.restart()
+                return result
+
+            return asyncio.run_coroutine_threadsafe(with_new_timeout(), loop).result()
+
+        def amend(content: bytes, parts: Sequence[DocumentRef], stage: str) -> bytes:
+            step, key = request.body["step"], EffectKey(f"{call.effect_key}@{uuid.uuid4().hex}")
+            return wait_for(client.compare(step, content, effect_key=key, parts=parts, stage=stage))
 
         def compare() -> tuple[Any, ...]:
-            new = sorted(diff_entries.numbered(request.body["entries"]))
-            previous = diff_entries.in_key_order(
-                baseline,
-                lambda part: asyncio.run_coroutine_threadsafe(fetch_part(part), loop).result(),
+            comparison = Comparison(
+                self._item,
+                InMemory if builder is None else builder.spill,
+                lambda content: wait_for(client.keep_part(content)),
+                lambda part: wait_for(client.fetch_part(part)),
+                amend,
             )
-            builder.extend(chain.from_iterable(self._merge(new, previous, builder.spill)))
+            new = sorted(diff_entries.numbered(request.body["entries"]))
+            pairs = chain.from_iterable(comparison.changes(new, comparison.previous(baseline)()))
+            changes = starmap(diff_entries.change_of, pairs)
+            if builder is None:
+                return _in_memory(changes, len(new) + _REMOVED_IN_MEMORY_MAX)
+            builder.extend(changes)
             return builder.finish()
 
         values = await asyncio.to_thread(compare)
         return Reply(
             values,
-            f"{request.target}: {builder.count} changed",
+            f"{request.target}: {len(values) if builder is None else builder.count} changed",
             types=_change_types(request.body.get("types", {})),
         )
 
@@ -232,56 +254,17 @@ class Diff:
         column, errors = evaluate_column(self._compare, rows, names)
         return [to_text(None if value is NOTHING else value) for value in column.values], errors
 
-    def _merge(
-        self, new: Iterable[Entry], previous: Iterable[Entry], spill: Callable[[bytes], Spilled]
-    ) -> Iterator[list[dict[str, Any]]]:
-        """Yield the changes between entries in key order, in the order of `_changes`."""
-        ordered = ExternalSort(spill)
-        item = diff_entries.COMPARED if self._compare else diff_entries.VALUE
-        for pair in diff_entries.differences(new, previous, item):
-            present = [entry for entry in pair if entry is not None]
-            record = (
-                pair.new is None,
-                present[0][diff_entries.POSITION],
-                present[0][diff_entries.KEY],
-                *pair,
-            )
-            ordered.add((record,), sum(len(entry[diff_entries.VALUE]) for entry in present))
-        for part in ordered.parts():
-            yield [diff_entries.change_of(entry, old) for *_, entry, old in part]
 
-
-def _entries(copies: Iterable[Spilled]) -> Iterator[Entry]:
-    return chain.from_iterable(diff_entries.decode_part(copy.read()) for copy in copies)
-
-
-def _submit(source: LongList, step: str, copies: list[Spilled]) -> bytes:
-    """Submit the new baseline, and return the previous one."""
-    if source.count <= SHORT_LIST_MAX:
-        entries = list(islice(_entries(copies), SHORT_LIST_MAX + 1))
-        if len(entries) <= SHORT_LIST_MAX:
-            return source.exchange_baseline(step, diff_entries.encode_short(entries), ())
-    parts = [source.keep(copy.read()) for copy in copies]
-    return source.exchange_baseline(step, diff_entries.encode_index(parts), parts)
-
-
-def _with_rejected(
-    source: LongList, copies: list[Spilled], previous: Iterable[Entry], rejected: set[str]
-) -> list[Spilled]:
-    """Add the previous entries of rejected documents, so that they do not count as removed.
-
-    A document without a key may be any of those that are missing.
-    """
-    entries = ExternalSort(source.spill)
-    missing = (
-        pair.previous
-        for pair in diff_entries.differences(_entries(copies), previous, diff_entries.KEY)
-        if pair.new is None and pair.previous is not None
-    )
-    kept = (entry for entry in missing if "" in rejected or entry[diff_entries.KEY] in rejected)
-    for entry in chain(_entries(copies), kept):
-        entries.add((tuple(entry),), len(entry[diff_entries.VALUE]))
-    return [source.spill(diff_entries.encode_part(part)) for part in entries.parts()]
+def _in_memory(changes: Iterable[Any], count_max: int) -> tuple[Any, ...]:
+    listed = tuple(islice(changes, count_max + 1))
+    if len(listed) > count_max:
+        raise StepError(
+            f"there are more than {count_max:,} changes, which this step can only return with the "
+            "default `output`; remove `output`",
+            error_class=ErrorClass.PERMANENT,
+            error_code="invalid",
+        )
+    return listed
 
 
 def _change_types(types: FieldTypes) -> FieldTypes:

@@ -3,6 +3,9 @@
 The baseline of a short list is one JSON array of `[key, value, compared]`, in list order. The
 baseline of a long list is `{"parts": [[digest, size], …]}`. Each part is a JSON array of `Entry`,
 compressed with Zstandard, and the entries of all parts are in key order.
+
+If the target may not hold an entry's value, the entry is *in doubt*. It then has one more item: the
+kind of change to report if the next list has its key, whatever the value is.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -11,12 +14,14 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_builder import Spilled
 from molecule.model.document import DocumentRef
 from molecule.model.encoding import lossless_json, payload
 
 Entry = Sequence[Any]
 """A document's key, its position, and its value and compared part as encoded by `to_text`."""
-KEY, POSITION, VALUE, COMPARED = range(4)
+KEY, POSITION, VALUE, COMPARED, DOUBT = range(5)
 
 
 class Difference(NamedTuple):
@@ -55,7 +60,10 @@ def encode_short(entries: Iterable[Entry]) -> bytes:
     """Return the baseline of a short list."""
     ordered = sorted(entries, key=lambda entry: entry[POSITION])
     return payload.encode_value(
-        [[key, _from_text(value), _from_text(compared)] for key, _, value, compared in ordered]
+        [
+            [key, _from_text(value), _from_text(compared), *doubt]
+            for key, _, value, compared, *doubt in ordered
+        ]
     )
 
 
@@ -72,16 +80,16 @@ def in_key_order(baseline: bytes, fetch: Callable[[DocumentRef], bytes]) -> Iter
     return iter(sorted(numbered(payload.decode_value(baseline) if baseline else ())))
 
 
-def numbered(short_list: Iterable[Sequence[Any]]) -> Iterator[tuple[str, int, str, str]]:
+def numbered(short_list: Iterable[Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
     """Convert the entries of a short list."""
-    for position, (key, value, compared) in enumerate(short_list):
-        yield key, position, to_text(value), to_text(compared)
+    for position, (key, value, compared, *doubt) in enumerate(short_list):
+        yield key, position, to_text(value), to_text(compared), *doubt
 
 
 def differences(
     new: Iterable[Entry], previous: Iterable[Entry], compared_item: int
 ) -> Iterator[Difference]:
-    """Yield the keys that were added, changed or removed. Both lists must be in key order."""
+    """Yield the keys that differ, or are in doubt in one list. Both must be in key order."""
     remaining = iter(previous)
     old = next(remaining, None)
     for entry in new:
@@ -92,11 +100,26 @@ def differences(
             yield Difference(entry, None)
             continue
         left, right = entry[compared_item], old[compared_item]
-        if left != right and not are_equal(_from_text(left), _from_text(right)):
+        if len(entry) != len(old) or (
+            left != right and not are_equal(_from_text(left), _from_text(right))
+        ):
             yield Difference(entry, old)
         old = next(remaining, None)
     if old is not None:
         yield from (Difference(None, entry) for entry in chain([old], remaining))
+
+
+def in_output_order(
+    pairs: Iterable[Difference], spill: Callable[[bytes], Spilled]
+) -> Iterator[list[Difference]]:
+    """Yield batches of the differences in list order, followed by the removed entries."""
+    ordered = ExternalSort(spill)
+    for pair in pairs:
+        present = [entry for entry in pair if entry is not None]
+        record = (pair.new is None, present[0][POSITION], present[0][KEY], *pair)
+        ordered.add((record,), sum(len(entry[VALUE]) for entry in present))
+    for part in ordered.parts():
+        yield [Difference(new, old) for _, _, _, new, old in part]
 
 
 def change_of(new: Entry | None, previous: Entry | None) -> dict[str, Any]:
@@ -105,7 +128,9 @@ def change_of(new: Entry | None, previous: Entry | None) -> dict[str, Any]:
     before = previous and payload.decode_value(payload.encode_value(_from_text(previous[VALUE])))
     if new is None:
         return change("removed", previous and previous[KEY], None, before)
-    return change("changed" if previous else "added", new[KEY], _from_text(new[VALUE]), before)
+    if previous is None or "added" in previous[DOUBT:]:
+        return change("added", new[KEY], _from_text(new[VALUE]), None)
+    return change("changed", new[KEY], _from_text(new[VALUE]), before)
 
 
 def change(kind: str, key: Any, value: Any, before: Any) -> dict[str, Any]:

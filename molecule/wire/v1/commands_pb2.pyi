@@ -3244,6 +3244,7 @@ class HeldBack(_message.Message):
     STEPS_FIELD_NUMBER: _builtins.int
     ALL_CLAIMS_FIELD_NUMBER: _builtins.int
     EFFECTS_FIELD_NUMBER: _builtins.int
+    UNDELIVERED_FIELD_NUMBER: _builtins.int
     all_claims: _builtins.bool
     @_builtins.property
     def steps(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -3253,20 +3254,48 @@ class HeldBack(_message.Message):
     def effects(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Fingerprints of the effects whose claims are released."""
 
+    @_builtins.property
+    def undelivered(self) -> _containers.RepeatedCompositeFieldContainer[Global___UndeliveredChanges]: ...
     def __init__(
         self,
         *,
         steps: _abc.Iterable[_builtins.str] | None = ...,
         all_claims: _builtins.bool = ...,
         effects: _abc.Iterable[_builtins.bytes] | None = ...,
+        undelivered: _abc.Iterable[Global___UndeliveredChanges] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["all_claims", b"all_claims", "effects", b"effects", "steps", b"steps"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["all_claims", b"all_claims", "effects", b"effects", "steps", b"steps", "undelivered", b"undelivered"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___HeldBack: _TypeAlias = HeldBack  # noqa: Y015
+
+@_typing.final
+class UndeliveredChanges(_message.Message):
+    """The changes of a `diff` step that became dead letters, by their positions in its output."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    STEP_FIELD_NUMBER: _builtins.int
+    POSITIONS_FIELD_NUMBER: _builtins.int
+    step: _builtins.str
+    @_builtins.property
+    def positions(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]: ...
+    def __init__(
+        self,
+        *,
+        step: _builtins.str = ...,
+        positions: _abc.Iterable[_builtins.int] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["positions", b"positions", "step", b"step"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___UndeliveredChanges: _TypeAlias = UndeliveredChanges  # noqa: Y015
 
 @_typing.final
 class ResumePoint(_message.Message):
@@ -5175,12 +5204,27 @@ class CompareSet(_message.Message):
     STEP_FIELD_NUMBER: _builtins.int
     SET_FIELD_NUMBER: _builtins.int
     REFERS_TO_FIELD_NUMBER: _builtins.int
+    NAME_FIELD_NUMBER: _builtins.int
+    HAS_TARGET_FIELD_NUMBER: _builtins.int
+    SOURCE_FIELD_NUMBER: _builtins.int
+    NAMES_IN_USE_FIELD_NUMBER: _builtins.int
+    STAGE_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
     effect_key: _builtins.str
     step: _builtins.str
     """Path of the step."""
+    name: _builtins.str
+    """Name of the baseline, if it is not `step`."""
+    has_target: _builtins.bool
+    """Whether later steps write the changes."""
+    source: _builtins.str
+    """Digest of the list's source and key, which identifies a renamed step."""
+    stage: _builtins.str
+    """Empty for a new comparison. `amend` corrects the submitted set. With `merge`, `set` combines
+    all sets of the baseline.
+    """
     @_builtins.property
     def set(self) -> Global___DocumentRef:
         """Already stored on a majority of voters."""
@@ -5188,6 +5232,10 @@ class CompareSet(_message.Message):
     @_builtins.property
     def refers_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
         """The parts of a long list, which `set` lists."""
+
+    @_builtins.property
+    def names_in_use(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The baselines that belong to the steps of this version."""
 
     def __init__(
         self,
@@ -5199,10 +5247,15 @@ class CompareSet(_message.Message):
         step: _builtins.str = ...,
         set: Global___DocumentRef | None = ...,
         refers_to: _abc.Iterable[Global___DocumentRef] | None = ...,
+        name: _builtins.str = ...,
+        has_target: _builtins.bool = ...,
+        source: _builtins.str = ...,
+        names_in_use: _abc.Iterable[_builtins.str] | None = ...,
+        stage: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "refers_to", b"refers_to", "sequence", b"sequence", "set", b"set", "step", b"step", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "has_target", b"has_target", "name", b"name", "names_in_use", b"names_in_use", "refers_to", b"refers_to", "sequence", b"sequence", "set", b"set", "source", b"source", "stage", b"stage", "step", b"step", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

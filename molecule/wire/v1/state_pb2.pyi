@@ -2450,7 +2450,15 @@ class ComparedRow(_message.Message):
     BEFORE_FIELD_NUMBER: _builtins.int
     SET_PARTS_FIELD_NUMBER: _builtins.int
     BEFORE_PARTS_FIELD_NUMBER: _builtins.int
+    BEFORE_DETAILS_FIELD_NUMBER: _builtins.int
+    NAME_FIELD_NUMBER: _builtins.int
+    HAS_TARGET_FIELD_NUMBER: _builtins.int
+    SOURCE_FIELD_NUMBER: _builtins.int
+    MERGED_FIELD_NUMBER: _builtins.int
     step: _builtins.str
+    name: _builtins.str
+    has_target: _builtins.bool
+    source: _builtins.str
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
     @_builtins.property
@@ -2461,6 +2469,10 @@ class ComparedRow(_message.Message):
     def set_parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
     @_builtins.property
     def before_parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
+    @_builtins.property
+    def before_details(self) -> Global___BaselineDetails: ...
+    @_builtins.property
+    def merged(self) -> Global___StoredSetRow: ...
     def __init__(
         self,
         *,
@@ -2469,10 +2481,15 @@ class ComparedRow(_message.Message):
         before: _commands_pb2.DocumentRef | None = ...,
         set_parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
         before_parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
+        before_details: Global___BaselineDetails | None = ...,
+        name: _builtins.str = ...,
+        has_target: _builtins.bool = ...,
+        source: _builtins.str = ...,
+        merged: Global___StoredSetRow | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "set", b"set"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "merged", b"merged", "set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_parts", b"before_parts", "set", b"set", "set_parts", b"set_parts", "step", b"step"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "before_parts", b"before_parts", "has_target", b"has_target", "merged", b"merged", "name", b"name", "set", b"set", "set_parts", b"set_parts", "source", b"source", "step", b"step"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2486,12 +2503,75 @@ class BaselineRow(_message.Message):
 
     SET_FIELD_NUMBER: _builtins.int
     PARTS_FIELD_NUMBER: _builtins.int
+    DETAILS_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
     @_builtins.property
     def parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]:
         """The parts of a long list, which `set` lists."""
 
+    @_builtins.property
+    def details(self) -> Global___BaselineDetails: ...
+    def __init__(
+        self,
+        *,
+        set: _commands_pb2.DocumentRef | None = ...,
+        parts: _abc.Iterable[_commands_pb2.DocumentRef] | None = ...,
+        details: Global___BaselineDetails | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["details", b"details", "set", b"set"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["details", b"details", "parts", b"parts", "set", b"set"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___BaselineRow: _TypeAlias = BaselineRow  # noqa: Y015
+
+@_typing.final
+class BaselineDetails(_message.Message):
+    """The fields of a baseline other than its settled set; see `Baseline` in the cluster state."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    UNSETTLED_FIELD_NUMBER: _builtins.int
+    UNDELIVERED_FIELD_NUMBER: _builtins.int
+    PREVIOUS_FIELD_NUMBER: _builtins.int
+    SOURCE_FIELD_NUMBER: _builtins.int
+    source: _builtins.str
+    @_builtins.property
+    def unsettled(self) -> _containers.RepeatedCompositeFieldContainer[Global___StoredSetRow]: ...
+    @_builtins.property
+    def undelivered(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]: ...
+    @_builtins.property
+    def previous(self) -> Global___StoredSetRow: ...
+    def __init__(
+        self,
+        *,
+        unsettled: _abc.Iterable[Global___StoredSetRow] | None = ...,
+        undelivered: _abc.Iterable[_builtins.int] | None = ...,
+        previous: Global___StoredSetRow | None = ...,
+        source: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous", "source", b"source", "undelivered", b"undelivered", "unsettled", b"unsettled"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___BaselineDetails: _TypeAlias = BaselineDetails  # noqa: Y015
+
+@_typing.final
+class StoredSetRow(_message.Message):
+    """A list in the document store."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SET_FIELD_NUMBER: _builtins.int
+    PARTS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def set(self) -> _commands_pb2.DocumentRef: ...
+    @_builtins.property
+    def parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
     def __init__(
         self,
         *,
@@ -2504,7 +2584,7 @@ class BaselineRow(_message.Message):
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
-Global___BaselineRow: _TypeAlias = BaselineRow  # noqa: Y015
+Global___StoredSetRow: _TypeAlias = StoredSetRow  # noqa: Y015
 
 @_typing.final
 class KeySetRow(_message.Message):

@@ -278,6 +278,7 @@ class ExecutionRunner:
             self._order, settle_ms=self._services.settle_ms, keeps_failures=self._is_durable
         )
         interpreter = Interpreter(opened.process, facts, self._services.limits)
+        self._internal_clients.keys.baselines = opened.process.definition.progress.baselines
         async with self.running_steps.turn():
             # Reading the input and position can also crash a worker, so it counts as a step of this
             # execution.

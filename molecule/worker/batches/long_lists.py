@@ -95,10 +95,14 @@ class LongLists:
         item = replace(item, context=replace(item.context, parts=parts))
         exchanges = count()
 
-        def exchange_baseline(name: str, content: bytes, parts: Sequence[DocumentRef]) -> bytes:
+        def exchange_baseline(
+            name: str, content: bytes, parts: Sequence[DocumentRef], stage: str = ""
+        ) -> bytes:
             # A later owner may have read other rows, so it submits its list under another key.
             key = EffectKey(f"{name}/{self._cluster.token}.{item.call}.{next(exchanges)}")
-            compare = partial(self._cluster.compare, name, content, effect_key=key, parts=parts)
+            compare = partial(
+                self._cluster.compare, name, content, effect_key=key, parts=parts, stage=stage
+            )
             return store.wait_for(compare)
 
         return await self._in_thread(

@@ -3,7 +3,7 @@
 These functions block, and run in the attempt's own thread.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from typing import Final
 
@@ -44,7 +44,7 @@ def run(
     store: BatchStore,
     keep: Callable[[bytes], DocumentRef],
     is_cancelled: Callable[[], bool],
-    exchange_baseline: Callable[[str, bytes, Sequence[DocumentRef]], bytes],
+    exchange_baseline: Callable[..., bytes],
     *,
     cluster: ClusterOperations,
 ) -> Outputs:
@@ -64,6 +64,8 @@ def run(
             store.fetch,
             exchange_baseline,
             call.reject,
+            amend_baseline=exchange_baseline,
+            missing_keys=item.missing_keys,
         )
         if step.type == "dedup" and source.count:
             return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())

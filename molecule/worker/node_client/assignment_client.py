@@ -575,6 +575,8 @@ def add_progress(
         end.held_back.steps.extend(item.held.reasons)
         end.held_back.effects.extend(map(bytes.fromhex, sorted(item.held.effects)))
         end.held_back.all_claims = item.held.all_claims
+        for step, positions in item.held.undelivered.items():
+            end.held_back.undelivered.add(step=step, positions=sorted(positions))
     if (answer := _http_answer(item.answer)) is not None:
         end.answer.CopyFrom(answer)
 

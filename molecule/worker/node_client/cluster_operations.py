@@ -14,13 +14,15 @@ from typing import Any, Final
 
 from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
+from molecule.definition.process.model import BaselinePlan
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets, lossless_json, payload, queue_items
+from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.field_types import NO_TYPES, FieldTypes, nest, shared_type, unnest
 from molecule.model.naming import queue_names
-from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -57,6 +59,8 @@ class ClusterOperations:
         self.environment = environment
         self.sequence = sequence
         self._key_parts: dict[DocumentRef, bytes] = {}
+        self.baselines: Mapping[str, BaselinePlan] = {}
+        """The baselines of the attempt's process version, by the paths of their steps."""
         self.trace = b""
         """The packed parent span for executions started here; empty if tracing is off."""
 
@@ -106,8 +110,7 @@ class ClusterOperations:
     async def _key_part(self, part: DocumentRef) -> bytes:
         content = self._key_parts.get(part) if part.size_bytes else b""
         if content is None:
-            reference = c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
-            content = await self._assignment.fetch(reference)
+            content = await self.fetch_part(part)
             if sum(map(len, self._key_parts.values())) < _KEY_PARTS_BYTES_MAX:
                 self._key_parts[part] = content
         return content
@@ -207,32 +210,49 @@ class ClusterOperations:
         return (await self._apply(command, effect_key)).value
 
     async def compare(
-        self, step: str, new_set: bytes, *, effect_key: EffectKey, parts: Sequence[DocumentRef] = ()
+        self,
+        step: str,
+        new_set: bytes,
+        *,
+        effect_key: EffectKey,
+        parts: Sequence[DocumentRef] = (),
+        stage: str = "",
     ) -> bytes:
-        """Store a `diff` step's new encoded list, and return its previous complete list.
+        """Store a `diff` step's new encoded list, which may refer to `parts`; see `Comparer`."""
+        stored = await self.keep_part(new_set)
+        first, *rest = (
+            c.DocumentRef(digest=one.digest, size_bytes=one.size_bytes) for one in (stored, *parts)
+        )
+        body = c.CompareSet(step=step, set=first, refers_to=rest, stage=stage)
+        path = step.partition("@")[0]
+        if (plan := self.baselines.get(path)) is not None:
+            body.name = plan.name + step.removeprefix(path)
+            body.has_target, body.source = plan.has_target, plan.source
+            if plan.source:
+                names = (one.name for one in self.baselines.values())
+                body.names_in_use.extend(sorted({*self.baselines, *names}))
+        answer = (await self._apply(c.Command(compare_set=body), effect_key)).value
+        if stage or not answer:
+            return b""
+        if is_uncertain(answer.encode()):
+            return answer.encode()
+        digest, _, size = answer.partition(" ")
+        if digest == stored.digest:
+            return new_set
+        return await self.fetch_part(DocumentRef(Digest(digest), int(size)))
 
-        `new_set` may refer to `parts`. The result is empty if there is no previous list.
-        """
+    async def keep_part(self, content: bytes) -> DocumentRef:
+        """Store content that a command is about to refer to."""
         try:
-            reference = await self._assignment.put(new_set)
+            reference = await self._assignment.put(content)
         except LimitExceeded as error:
             raise _too_large(error) from None
+        return DocumentRef(Digest(reference.digest), reference.size_bytes)
 
-        command = c.Command(
-            compare_set=c.CompareSet(
-                step=step,
-                set=reference,
-                refers_to=[
-                    c.DocumentRef(digest=one.digest, size_bytes=one.size_bytes) for one in parts
-                ],
-            )
-        )
-        digest, _, size = (await self._apply(command, effect_key)).value.partition(" ")
-        if not digest:
-            return b""
-        if digest == reference.digest:
-            return new_set
-        return await self._assignment.fetch(c.DocumentRef(digest=digest, size_bytes=int(size)))
+    async def fetch_part(self, part: DocumentRef) -> bytes:
+        """Return stored content."""
+        reference = c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
+        return await self._assignment.fetch(reference)
 
     async def dispatch(
         self, process: str, content: bytes, *, wait: bool, effect_key: EffectKey

@@ -2,10 +2,12 @@
 
 The sets are in the document store; the state only references them.
 
-Invariant: a step's baseline is the set submitted by the last execution that completed. A set stays
-in the store while it is the baseline or an execution is comparing against it.
+Invariant: once no execution is running, the target's document for each key is that of one of the
+baseline's sets. A set stays in the store while a baseline or a comparison has it.
 """
 
+from collections import Counter
+from collections.abc import Sequence
 from typing import Final
 
 from molecule.cluster.rules.data import document_refs
@@ -14,6 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import (
+    Baseline,
     CachedResult,
     Execution,
     SetComparison,
@@ -22,6 +25,7 @@ from molecule.cluster.state.execution import (
 )
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.document import DocumentRef
+from molecule.model.encoding.uncertain_baselines import AMEND, MERGE, UncertainBaseline
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
@@ -44,54 +48,174 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
     )
     if early_outcome is not None:
         return early_outcome
-    for field, is_bad in (("step", not command.step), ("set", not command.set.digest)):
+    compared = ensure_progress(execution).compared
+    former = compared.get(command.step)
+    for field, is_bad in (
+        ("step", not command.step),
+        ("set", not command.set.digest),
+        ("stage", command.stage not in (("", AMEND, MERGE) if former else ("",))),
+    ):
         if is_bad:
             return Rejected("invalid", {"field": field})
 
     parts = (DocumentRef(Digest(part.digest), part.size_bytes) for part in command.refers_to)
-    submitted = StoredSet(Digest(command.set.digest), max(command.set.size_bytes, 0), tuple(parts))
-    before = state.baselines.get((execution.environment, execution.process, command.step))
-    compared = ensure_progress(execution).compared
-    former = compared.get(command.step)
-    for stored_set in (submitted, before):
-        if stored_set is not None:
-            _add_references(state, stored_set, changes)
+    given = StoredSet(Digest(command.set.digest), max(command.set.size_bytes, 0), tuple(parts))
+    if former is not None and command.stage == AMEND:
+        comparison = former._replace(submitted=given)
+    elif former is not None and command.stage == MERGE:
+        comparison = former._replace(merged=given)
+    else:
+        if former is not None:  # A restarted execution may have written that set's changes.
+            _abandon(state, execution, command.step, former, changes)
+        before = _adopt(state, execution, command, changes)
+        comparison = SetComparison(given, before, command.name, command.has_target, command.source)
+    _add_references(state, comparison.sets, changes)
     if former is not None:
         document_refs.release(state, changes, former.digests)
-    compared[command.step] = SetComparison(submitted, before)
-    baseline_ref = f"{before.digest} {before.size_bytes}" if before is not None else ""
+    compared[command.step] = comparison
     return state_effect_results.cache_result(
-        execution, command.effect_key, CachedResult(COMPARED, baseline_ref), changes
+        execution, command.effect_key, CachedResult(COMPARED, _answer(comparison.before)), changes
     )
 
 
-def discard(state: ClusterState, execution: Execution, steps: set[str], changes: Changes) -> None:
-    """Forget the sets that these steps submitted. A cursor's name is its step, `@` and a digest."""
-    compared = ensure_progress(execution).compared
-    for name in sorted(name for name in compared if name.partition("@")[0] in steps):
-        document_refs.release(state, changes, compared.pop(name).digests)
+def hold_back(
+    state: ClusterState, execution: Execution, held: wire.HeldBack, changes: Changes
+) -> None:
+    """Finish the comparisons whose changes a completing execution has not all delivered."""
+    compared, steps = ensure_progress(execution).compared, set(held.steps)
+    undelivered = {one.step: tuple(one.positions) for one in held.undelivered}
+    for step, comparison in sorted(compared.items()):
+        if step.partition("@")[0] in steps:  # A cursor's name is its step, `@` and a digest.
+            _abandon(state, execution, step, comparison, changes)
+        elif step in undelivered:
+            _settle(state, execution, step, comparison, changes, undelivered=undelivered[step])
+        else:
+            continue
+        document_refs.release(state, changes, compared.pop(step).digests)
 
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Release the document sets that a finished execution's `diff` steps compared.
-
-    If the execution completed, the sets that it submitted become the new baselines.
-    """
+    """Update the baselines that a finished execution compared with, and release its sets."""
     # Known limit: the last baseline of a `diff` step stays in the document store after the step is
     # removed from all versions.
     progress = execution.progress
-    for step, compared in sorted(progress.compared.items()) if progress is not None else ():
+    for step, comparison in sorted(progress.compared.items()) if progress is not None else ():
         if execution.state is ExecutionState.COMPLETED:
-            name, submitted = (execution.environment, execution.process, step), compared.submitted
-            changes.dirty.mark("baselines", join_row_key(name))
-            _add_references(state, submitted, changes)
-            former = state.baselines.get(name)
-            if former is not None:
-                document_refs.release(state, changes, former.digests)
-            state.baselines[name] = submitted
-        document_refs.release(state, changes, compared.digests)
+            _settle(state, execution, step, comparison, changes)
+        else:
+            _abandon(state, execution, step, comparison, changes)
+        document_refs.release(state, changes, comparison.digests)
 
 
-def _add_references(state: ClusterState, stored_set: StoredSet, changes: Changes) -> None:
-    for part in stored_set.references:
+def _settle(
+    state: ClusterState,
+    execution: Execution,
+    step: str,
+    comparison: SetComparison,
+    changes: Changes,
+    *,
+    undelivered: tuple[int, ...] = (),
+) -> None:
+    """Make the submitted set the settled one. The sets of concurrent executions stay unsettled."""
+    name, before = comparison.name or step, comparison.before
+    unseen = _without(_get(state, execution, name).sets, [*before.sets, comparison.submitted])
+    baseline = Baseline(
+        comparison.submitted,
+        unseen if comparison.has_target else (),
+        undelivered,
+        (comparison.merged or before.settled) if undelivered else None,
+        comparison.source,
+    )
+    _put(state, execution, name, baseline, changes)
+
+
+def _abandon(
+    state: ClusterState,
+    execution: Execution,
+    step: str,
+    comparison: SetComparison,
+    changes: Changes,
+) -> None:
+    """Keep the submitted set as unsettled, because any of its changes may have been written."""
+    name, before = comparison.name or step, comparison.before
+    # The step outputs nothing until it has merged an uncertain baseline.
+    if not comparison.has_target or not (before.is_certain or comparison.merged):
+        return
+    current = _get(state, execution, name)
+    if comparison.merged and current._replace(unsettled=()) == before._replace(unsettled=()):
+        # This bounds the number of sets, however many executions fail in a row.
+        current = Baseline(comparison.merged, _without(current.unsettled, before.unsettled))
+    if comparison.submitted != current.settled:
+        current = current._replace(unsettled=(*current.unsettled, comparison.submitted))
+    _put(state, execution, name, current._replace(source=comparison.source), changes)
+
+
+def _adopt(
+    state: ClusterState, execution: Execution, command: wire.CompareSet, changes: Changes
+) -> Baseline:
+    """Return a step's baseline, after taking it over from the step's former name if necessary."""
+    name, former = command.name or command.step, command.step
+    baseline = _get(state, execution, former)  # Before rules version 10, the path was the name.
+    if not baseline.sets:
+        former, baseline = name, _get(state, execution, name)
+    if not baseline.sets and command.names_in_use:
+        former, baseline = _orphan(state, execution, command) or (name, baseline)
+    if former != name:
+        _put(state, execution, name, baseline, changes)
+        _put(state, execution, former, Baseline(), changes)
+    return baseline
+
+
+def _orphan(
+    state: ClusterState, execution: Execution, command: wire.CompareSet
+) -> tuple[str, Baseline] | None:
+    """Return the only baseline that this version does not use, and that was this step's."""
+    step_id, matches = command.step.rpartition("/")[2], []
+    for (environment, process, name), baseline in state.baselines.items():
+        if (environment, process) != (execution.environment, execution.process):
+            continue
+        if name in command.names_in_use or baseline.source not in ("", command.source):
+            continue
+        if name.rpartition("/")[2] == step_id:
+            matches.append((name, baseline))
+        elif baseline.source:
+            # A new id asks for all documents again, so only the removals are taken over.
+            matches.append((name, Baseline(None, tuple(baseline.sets), source=baseline.source)))
+    return matches[0] if len(matches) == 1 else None
+
+
+def _get(state: ClusterState, execution: Execution, name: str) -> Baseline:
+    return state.baselines.get((execution.environment, execution.process, name), Baseline())
+
+
+def _put(
+    state: ClusterState, execution: Execution, name: str, baseline: Baseline, changes: Changes
+) -> None:
+    key = (execution.environment, execution.process, name)
+    changes.dirty.mark("baselines", join_row_key(key))
+    _add_references(state, baseline.sets, changes)
+    document_refs.release(state, changes, state.baselines.pop(key, Baseline()).digests)
+    if baseline.sets:
+        state.baselines[key] = baseline
+
+
+def _without(sets: Sequence[StoredSet], seen: Sequence[StoredSet]) -> tuple[StoredSet, ...]:
+    """Remove each seen set once. A second copy comes from an execution that ended later."""
+    return tuple((Counter(sets) - Counter(seen)).elements())
+
+
+def _answer(baseline: Baseline) -> str:
+    settled, previous = baseline.settled, baseline.previous
+    if baseline.is_certain:
+        return f"{settled.digest} {settled.size_bytes}" if settled else ""
+    return UncertainBaseline(
+        settled.references[0] if settled else None,
+        [one.references[0] for one in dict.fromkeys(baseline.unsettled)],
+        baseline.undelivered,
+        previous.references[0] if previous else None,
+    ).encode()
+
+
+def _add_references(state: ClusterState, sets: Sequence[StoredSet], changes: Changes) -> None:
+    for part in (part for one in sets for part in one.references):
         document_refs.add_reference(state, changes, digest=part.digest, size_bytes=part.size_bytes)

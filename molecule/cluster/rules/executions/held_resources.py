@@ -35,7 +35,7 @@ def hold_back(
     state: ClusterState, execution: Execution, held: wire.HeldBack, changes: Changes
 ) -> None:
     """Discard the cursors, baselines and claims that a completing execution must not save."""
-    diff_baselines.discard(state, execution, set(held.steps), changes)
+    diff_baselines.hold_back(state, execution, held, changes)
     claims, effects = ensure_progress(execution).claims, set(held.effects)
     names = [name for name in claims if held.all_claims or state.claims[name].effect in effects]
     key_claims.release(state, execution.id, names, changes)

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Final
 
 from molecule.component.batches.list_builder import BATCH_BYTES, BATCHES_MAX
-from molecule.component.triggering import TriggerContext
+from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY, TriggerContext
 from molecule.connectors.file.watch.file_records import FileProgress
 from molecule.formats.records import (
     BadRecord,
@@ -103,6 +103,8 @@ class WholeFile:
     async def upload(self, context: TriggerContext) -> list[Document]:
         """Store the batches in the cluster, and return the documents to submit."""
         documents, started_ms = list(self.first_documents), context.now_ms()
+        if self._reading.rejected:
+            documents[0].properties[TRIGGER_PROPERTY][BAD_RECORDS] = self._reading.rejected
         for span, batch, like in self._batches:
             part = await context.keep(await asyncio.to_thread(self._read, span))
             documents.append(batch(part).held_by(like))

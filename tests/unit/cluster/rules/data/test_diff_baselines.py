@@ -5,6 +5,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.command_outcome import Applied, Outcome
+from molecule.model.encoding.uncertain_baselines import UncertainBaseline
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica, reason
 
@@ -124,3 +125,49 @@ def test_the_parts_of_a_long_list_are_kept_as_long_as_its_set() -> None:
     assert kept(replica) == {"one": 2, "a": 2, "b": 3, "two": 1, "c": 1}
     replica.end("e2", token)
     assert kept(replica) == {"two": 1, "b": 1, "c": 1}
+
+
+@pytest.mark.parametrize("ending", ["FAILED", "CANCELLED", "COMPLETED"])
+def test_a_set_that_may_have_been_written_stays_until_a_later_execution_has_seen_it(ending):
+    replica = Replica()
+    first, overlapping = replica.start("e1"), replica.start("e2")
+    replica.compare("e1", first, "f", "one", has_target=True)
+    replica.compare("e2", overlapping, "f", "two", has_target=True)
+    if ending == "CANCELLED":
+        replica.say(cancel_execution=wire.CancelExecution(execution="e1"))
+    else:
+        replica.end("e1", first, ending)
+    replica.end("e2", overlapping)
+    last = replica.start("e3")
+    answer = before(replica.compare("e3", last, "f", "three", has_target=True, source="s"))
+    sets = UncertainBaseline.decode(answer.encode())
+    assert [one.digest for one in (sets.settled, *sets.unsettled)] == ["two", "one"]
+    replica.compare("e3", last, "g", "both", stage="merge")
+    machine, progress = replica.machine, replica.execution("e3").progress
+    replica.machine = StateMachine.restore(
+        list(machine.rows()), index=machine.index, term=1, rolling_hash=b""
+    )
+    assert replica.execution("e3").progress == progress
+    replica.end("e3", last)
+    assert kept(replica) == {"three": 1}
+
+
+@pytest.mark.parametrize("path", ["old/find", "new/find"])
+def test_a_baseline_that_an_earlier_release_stored_by_path_follows_its_step(path):
+    replica = Replica()
+    token = replica.start("e1")
+    replica.compare("e1", token, "f", "one", step="old/find")
+    replica.end("e1", token)
+    command = wire.CompareSet(
+        execution="e2",
+        token=replica.start("e2"),
+        effect_key="f",
+        step=path,
+        set=wire.DocumentRef(digest="two"),
+        name="find",
+        source="s",
+        names_in_use=[path, "find"],
+    )
+    assert before(replica.say(compare_set=command)) == "one"
+    replica.end("e2", command.token)
+    assert kept(replica) == {"two": 1}

@@ -1,0 +1,116 @@
+"""Track rows that exist at the source, but were set aside before a step that needs all rows.
+
+The process has handled these rows, so their list is not incomplete (`incomplete_lists.py`).
+
+Invariant: `diff` does not report such a row as removed, and `sql.replace` does not delete it.
+"""
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.state.frames import BODY
+from molecule.engine.state.run_state import Run
+from molecule.expression.expression import Expression
+from molecule.expression.names import Names
+from molecule.formats.reported_rows import UNREAD_PROPERTY
+from molecule.model.document import Document
+from molecule.model.errors import StepError
+
+_UNKNOWN: Final = ("",)
+_ENDING_STEPS: Final = frozenset({"stop", "return", "filter", "error.describe"})
+_VALUE_KEEPING_STEPS: Final = frozenset(
+    {
+        *("filter", "sort", "distinct", "log", "assert", "raise", "set", "variable.set"),
+        *("validate", "try", "guard", "call", "decision", "route", "foreach", "stop"),
+    }
+)
+
+
+def on_start(run: Run) -> None:
+    """Account for the records of a watched file that its trigger could not read."""
+    definition = run.process.definition
+    for step in definition.progress.whole_lists if run.inputs else ():
+        facts = run.inputs[0].properties.get(TRIGGER_PROPERTY)
+        if isinstance(facts, dict) and facts.get(BAD_RECORDS):
+            run.held.add_missing(step.path, _UNKNOWN)
+
+
+def on_unread(run: Run, read: StepNode) -> None:
+    """Account for an unreadable record, even if `on_error: drop` discards it."""
+    for step, _ in _affected(run, read):
+        run.held.add_missing(step.path, _UNKNOWN)
+
+
+def on_rejected(run: Run, node: StepNode, documents: Iterable[Document]) -> None:
+    """Account for the documents on a path from which they do not continue."""
+    for step, between in _affected(run, node):
+        run.held.add_missing(step.path, _keys(run, step, [node, *between], documents))
+
+
+def on_dropped(run: Run, node: StepNode, document: Document, *, is_row_error: bool) -> None:
+    """Account for `on_error: drop`, which is a filter only if the error is in the row itself."""
+    inside = list(step_roles.nested([node]))
+    reads_file = any(step_roles.reads(one) and "layout" in one.config for one in inside)
+    is_filter = is_row_error and not reads_file
+    for step, between in () if is_filter else _affected(run, node):
+        run.held.add_missing(step.path, _keys(run, step, [*inside, *between], [document]))
+
+
+def on_caught(run: Run, node: StepNode, catch: str, documents: Iterable[Document]) -> None:
+    """Account for the inputs of a catch that may not pass them on."""
+    for step, between in _affected(run, node):
+        if any(one.type in _ENDING_STEPS for one in step_roles.nested(node.paths[catch])):
+            route = [*step_roles.nested(node.paths.get(BODY, ())), *between]
+            run.held.add_missing(step.path, _keys(run, step, route, documents))
+
+
+def _affected(run: Run, node: StepNode) -> Iterator[tuple[StepNode, list[StepNode]]]:
+    """Yield each later step that needs all rows, and the steps on the way to it."""
+    definition = run.process.definition
+    if paths := {step.path for step in definition.progress.whole_lists}:
+        later = list(step_roles.after(definition.steps, node.path))
+        for index, step in enumerate(later):
+            if step.path in paths and step.type == "diff":
+                yield step, later[:index]
+
+
+def _keys(
+    run: Run, step: StepNode, route: list[StepNode], documents: Iterable[Document]
+) -> Iterator[str]:
+    key = _key_before(step.config.expression("by"), route) if step.type == "diff" else None
+    for document in run.lists.documents(documents):
+        try:
+            is_read = UNREAD_PROPERTY not in document.properties
+            yield key.text(document, Names()) if key is not None and is_read else ""
+        except StepError:
+            yield ""
+
+
+def _key_before(key: Expression, route: list[StepNode]) -> Expression | None:
+    """Return an expression for the key that a document would have after these steps, if any."""
+    for step in reversed(route):
+        if step.output.mode is OutputMode.KEEP:
+            continue
+        if step.output.mode is OutputMode.INTO:
+            if step.output.into in key.source:
+                return None
+        elif step.built_in_type == "map":
+            if (mapped := _mapped_key(step, key)) is None:
+                return None
+            key = mapped
+        elif step.built_in_type not in _VALUE_KEEPING_STEPS:
+            return None
+    return None if key.program.names else key
+
+
+def _mapped_key(step: StepNode, key: Expression) -> Expression | None:
+    config = step.config
+    if step.when or step_roles.combines(step) or step_roles.flattens(step) or not config.has("to"):
+        return None
+    if key.copied_field is None or config.is_one_expression("to"):
+        return None
+    unchanged = key if config.boolean("merge") else None
+    return config.expressions("to").items.get(key.copied_field, unchanged)
