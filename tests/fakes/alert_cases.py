@@ -372,9 +372,8 @@ CASES: Final = (
     ),
     Case(
         "BreakerOpen",
-        # The breaker is half open for a minute while a probe times out.
-        fires=(Line("connection_breaker_state", "0x70 2x4 1 2x4 1 2x4 1 2x4 1 2x4", _DESK),),
-        quiet=(Line("connection_breaker_state", "0x70 2x8 1 0x20", _DESK),),
+        fires=(Line("connection_failing", "0x70 1x30", _DESK),),
+        quiet=(Line("connection_failing", "0x70 1 0x30", _DESK),),
         labels=_DESK,
     ),
     Case(

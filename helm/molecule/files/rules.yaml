@@ -581,16 +581,16 @@ groups:
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RetentionBehind.md'
   - alert: BreakerOpen
-    expr: max without (instance, pod) (max_over_time(molecule_connection_breaker_state[300s])) > 1
-    for: 900s
+    expr: max without (instance, pod) (molecule_connection_failing) > 0
+    for: 120s
     keep_firing_for: 60s
     labels:
-      severity: ticket
+      severity: page
       owner: processes
       product: molecule
     annotations:
-      summary: The circuit breaker of {{ $labels.connection }} in {{ $labels.environment }} has not closed
-        for ten minutes.
+      summary: The circuit breaker of {{ $labels.connection }} in {{ $labels.environment }} is open, so
+        work is waiting.
       first: Run `molecule connection test {{ $labels.connection }} --environment {{ $labels.environment
         }}`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"

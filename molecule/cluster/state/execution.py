@@ -359,6 +359,8 @@ class Execution:
     """If rerunnable, the number of compensations and of `once` effects that may have happened."""
     item_key: ItemKey | None = None
     """The ordering key of the queue item that a trigger turned into this execution."""
+    has_waiting_caller: bool = False
+    """True if the submitter asked to wait for the result."""
     token_owner: str = ""
     """The user who created the API token in `actor`, which may since have been revoked."""
     progress: Progress | None = None

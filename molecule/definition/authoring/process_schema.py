@@ -184,6 +184,10 @@ _OPTIONS: Final[dict[str, Schema]] = {
     ),
     "timeout": {**_DURATION, "description": "The time limit for the whole execution."},
     "expires": {**_DURATION, "description": "Fail an execution that has not started by then."},
+    "outage_wait": {
+        **_DURATION,
+        "description": "How long work without a waiting caller waits for an unreachable target.",
+    },
     "dedup_window": {
         **_DURATION,
         "description": "How long an idempotency key is remembered after its execution finishes.",

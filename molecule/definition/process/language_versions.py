@@ -82,6 +82,25 @@ def _may_check_response(step: YamlNode) -> bool:
     return _text(step, "type") != "http.request" or _text(step, "method") in ("", "GET")
 
 
+def _steps_in(node: YamlNode) -> Iterator[YamlNode]:
+    if node.items.keys() >= {"id", "type"}:
+        yield node
+    for child in (*node.items.values(), *node.elements):
+        yield from _steps_in(child)
+
+
+def _may_wait_for_target(process: YamlNode) -> bool:
+    """Return whether the process may call another system while no caller waits for it."""
+    options, trigger = (process.items.get(name, process) for name in ("options", "trigger"))
+    steps = list(_steps_in(process))
+    types = {_text(step, "type") for step in steps}
+    is_listener = _text(trigger, "type") in ("http.listen", "mcp")
+    if is_listener and _text(trigger, "reply") != "accepted" and "respond" not in types:
+        return False
+    has_target = "call" in types or any("connection" in step.items for step in steps)
+    return has_target and _text(options, "durability") != "volatile"
+
+
 DEFAULTS: Final[tuple[Default, ...]] = (
     Default(
         owner="step",
@@ -215,6 +234,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         release_0_5="set_aside",
         effect="With `set_aside`, a file that repeats an earlier one, other than the latest, "
         "moves to the `failed` folder instead of counting as completed.",
+    ),
+    Default(
+        owner="options",
+        path="outage_wait",
+        version_1="0s",
+        version_2="24h",
+        release_0_5="0s",
+        effect="Work without a waiting caller waits this long for an unreachable target, instead "
+        "of failing after a few seconds.",
+        applies=_may_wait_for_target,
     ),
 )
 

@@ -129,6 +129,8 @@ class StepNode:
     has_default_timeout: bool = field(default=False, kw_only=True)
     waits_out_outages: bool = field(default=False, kw_only=True)
     """True if the default retries last until the target is available again."""
+    may_wait_for_target: bool = field(default=False, kw_only=True)
+    """True if `options.outage_wait` applies, as the process does not handle the step's errors."""
     on_error: OnError = OnError.FAIL
     has_default_on_error: bool = field(default=False, kw_only=True)
     handles_only_data: bool = field(default=False, kw_only=True)
@@ -255,6 +257,8 @@ class Options:
     prefer: Mapping[str, str] = field(default_factory=dict)
     timeout_ms: int = 0
     expires_ms: int = 0
+    outage_wait_ms: int = field(default=0, kw_only=True)
+    """How long an execution without a waiting caller waits for an unreachable target."""
     dedup_window_ms: int = 0
     retain_ms: int = 0
     """How long a finished execution is fully retained; 0 uses the cluster's default."""

@@ -24,6 +24,7 @@ from molecule.definition.process.common_step_fields import (
 )
 from molecule.definition.process.language_versions import FileDefaults
 from molecule.definition.process.model import (
+    OnError,
     Output,
     OutputMode,
     SourceLocation,
@@ -222,6 +223,8 @@ class StepParser:
         path = f"{scope.path}/{id_}" if scope.path else id_
         fields = CommonFieldReader(self.reader, node, where)
         self._check_fields(node, spec, where, scope)
+        if "on_error" in node.items and node.items["on_error"].text != OnError.FAIL:
+            scope = replace(scope, has_on_error=True)
         nested_scope = self._nested_scope(node, spec, where, replace(scope, path=path))
         paths = self._paths(node, spec, where, nested_scope)
         named = NamedPathParser(self.reader, self.steps, node, spec, where).read(
@@ -281,6 +284,7 @@ class StepParser:
             handles_only_data="on_error" not in node.items
             and scope.on_error_of(instance) is not scope.default_on_error,
             waits_out_outages=scope.waits_out_outages(instance),
+            may_wait_for_target=bool(connections) and retry is None and not scope.handles_errors,
             effect=effect,
             effect_key=self._expression(node, where, "effect_key"),
             verify=verify,

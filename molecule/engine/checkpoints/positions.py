@@ -119,6 +119,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["held"] = run.held.encode()
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal
+    if run.outage_limits:
+        tree["outages"] = [[name, until] for name, until in run.outage_limits.items()]
     if run.caught_errors:
         tree["caught_errors"] = run.caught_errors
     if run.written.listed:
@@ -204,6 +206,7 @@ def restore(
     run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
     run.key_renewal = tree.get("key_renewal")
+    run.outage_limits = dict(tree.get("outages", ()))
     run.caught_errors = tree.get("caught_errors", 0)
     if "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])

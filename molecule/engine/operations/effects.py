@@ -36,6 +36,7 @@ from molecule.engine.operations import (
     joint_rows,
     joint_writes,
     operation_progress,
+    outages,
     rejected_rows,
     request_accounting,
     request_deadlines,
@@ -233,6 +234,7 @@ def perform(run: Run, frame: Effects) -> None:
     write = writes.describe(run, frame) if frame.batching is not None else None
     keys = table_writes.upcoming_keys(run, frame) if table_writes.writes_ahead(frame) else None
     upcoming = operation_progress.upcoming(frame, None if keys is None else len(keys))
+    frame.waits_for_target = outages.may_wait(run, frame)
     run.call(
         frame,
         PerformRequest(
@@ -250,6 +252,7 @@ def perform(run: Run, frame: Effects) -> None:
             is_known_not_done=frame.is_known_not_done,
             joint=joint_writes.describe(run, frame, request),
             upcoming_keys=keys or (),
+            waits_for_target=frame.waits_for_target,
         ),
     )
 
@@ -287,6 +290,7 @@ def _resolve_after_restore(run: Run, frame: Effects) -> None:
 def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     """Handle a successful reply from the target system."""
     frame.duration_us += event.duration_us
+    outages.end(run, frame)
     _record_detail(frame, event.reply.detail)
     run.quoted.update(event.quoted)
     for key in event.reply.cluster_effects:
@@ -477,7 +481,8 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     failure = retries.reclassify_unsent(event.failure, sent=event.sent).at(frame.node.path)
     earlier, frame.failed = frame.failed, failure
     is_once = frame.needs_intent
-    if frame.pages is not None and frame.node.polls_outcome and not event.is_rerouted:
+    uses_try = not (event.is_rerouted or event.is_outage)
+    if frame.pages is not None and frame.node.polls_outcome and uses_try:
         if failure.code in frame.node.component.refusal_codes:
             frame.pages = None  # A resume sends the request again.
         elif (
@@ -498,6 +503,11 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     delay_ms = None
     if event.is_rerouted:
         delay_ms = 0
+    elif event.is_outage:
+        outages.start(run, frame)
+        frame.tries = max(frame.tries, 1)  # `molecule why` shows the error of a failed try.
+        requested_ms = min(failure.after_ms, run.limits.retry_after_ms_max)
+        delay_ms = max(requested_ms, 0 if event.opened_breaker else run.limits.retry_default_cap_ms)
     elif state is None or writes.should_retry(failure):
         in_doubt.count_failed_try(frame)
         delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
@@ -531,7 +541,11 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     run.wants_commit = run.wants_commit or is_once or needs_fresh_reply
     # `molecule why` reads the error from the checkpoint. Only a repeated failure is worth one.
     run.wants_commit = run.wants_commit or frame.tries > 1
-    waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
+    if event.opened_breaker and not delay_ms:
+        frame.held_at = event.opened_breaker
+        waits.hold_at_gate(run, frame, reason=WaitReason.BREAKER)
+    else:
+        waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
 
 
 def _reopen_intent(run: Run, frame: Effects, failure: Failure) -> None:
@@ -563,6 +577,7 @@ def on_request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
         waits.hold(run, frame, until_ms=until_ms, reason=event.reason)
         return
     frame.held_at = event.gate
+    outages.on_held(run, frame, event.reason)
     waits.hold_at_gate(run, frame, reason=event.reason)
 
 

@@ -187,6 +187,10 @@ class RequestFailed:
     sent: bool
     is_rerouted: bool = False
     """Only this node cannot reach the target. The attempt ends, and no try is used up."""
+    is_outage: bool = False
+    """The target is down, and the request may wait for it without using up a try."""
+    opened_breaker: str = ""
+    """The connection whose automatic circuit breaker this outage has opened."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -326,6 +326,8 @@ class PerformRequest:
     joint: JointWrite | None = None
     upcoming_keys: tuple[EffectKey, ...] = ()
     """The effect keys of `upcoming`, if they are writes."""
+    waits_for_target: bool = False
+    """Whether an outage delays the request; see `operations/outages.py`."""
 
 
 @dataclass(slots=True)

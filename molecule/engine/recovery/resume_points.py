@@ -151,6 +151,7 @@ def _was_answered(frame: Effects) -> bool:
 def rewind(run: Run) -> int:
     """Reset the frames to just before the failure. Return the length of the version's outline."""
     run.failure, run.note_count = None, 0
+    run.outage_limits.clear()
     run.pinned_values = DocumentList()  # Corrected values apply to the resumed steps.
     current: list[str] = []
     for sequence in list(walk(run.roots[0])):

@@ -107,6 +107,8 @@ class ExecutionFacts:
     """Whether the cluster stores the claims of long lists and the records of reads."""
     batches_writes: bool = True
     """Whether a request may write several documents. A mocked target responds to each one."""
+    waits_for_targets: bool = field(default=False, kw_only=True)
+    """Whether `options.outage_wait` applies, because no caller waits for this attempt."""
     keeps_failures: bool = False
     """Whether to report the document and the request with which a step fails."""
     keeps_resume_point: bool = False
@@ -310,6 +312,8 @@ class Run:
         """Those of them that the execution's stored data contains."""
         self.parent_bytes = 0
         """The size of the parents that this attempt has stored with dead letters."""
+        self.outage_limits: dict[str, int] = {}
+        """For each unreachable connection, the time at which requests stop waiting for it."""
         self.caught_errors = 0
         """The number of errors that the process handled without storing a dead letter."""
         self.reported_failed = 0

@@ -512,13 +512,11 @@ _TICKETS: Final = (
     ),
     Alert(
         "BreakerOpen",
-        "ticket",
+        "page",
         "processes",
-        15 * _MINUTE,
-        # The breaker is half-open during each probe. The window keeps that from resetting the
-        # alert.
-        Threshold("molecule_connection_breaker_state", 1, over_s=5 * _MINUTE),
-        "The circuit breaker of {connection} in {environment} has not closed for ten minutes.",
+        2 * _MINUTE,
+        Threshold("molecule_connection_failing", 0),
+        "The circuit breaker of {connection} in {environment} is open, so work is waiting.",
         "Run `molecule connection test {connection} --environment {environment}`.",
     ),
     Alert(

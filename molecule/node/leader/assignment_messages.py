@@ -103,6 +103,7 @@ def run_message(
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
         batches=state.rules_version >= _BATCH_RULES,
         rules=state.rules_version,
+        waits_for_targets=not _has_waiting_caller(state, execution),
         protected=standby_protection.is_protected(state),
     )
     input_row = rows.get((execution.id, "input"))
@@ -145,6 +146,19 @@ def _payload(row: PayloadRow) -> c.Payload:
 def stored_payload(row: PayloadRow) -> c.Payload:
     """Return a reference to a payload that is in the document store."""
     return c.Payload(stored=c.DocumentRef(digest=row.digest or "", size_bytes=row.size_bytes))
+
+
+def _has_waiting_caller(state: ClusterState, execution: Execution) -> bool:
+    """Return whether a client waits for this execution, or for one that waits for it."""
+    to_visit, seen = [execution], {execution.id}
+    while to_visit:
+        current = child_executions.parent_or_self(state, to_visit.pop())
+        if current.has_waiting_caller and not (current.progress and current.progress.answered):
+            return True
+        callers = {name for name in current.callers if name in state.executions} - seen
+        seen |= callers
+        to_visit += (state.executions[name] for name in callers)
+    return False
 
 
 def _open_intent(intent: Intent) -> w.OpenIntent:

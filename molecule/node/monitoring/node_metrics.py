@@ -247,14 +247,17 @@ class NodeMetricsCollector:
         metrics, leads = self._metrics.gates, self._leads()
         local = self._throttled()
         breakers: dict[tuple[str, str], str] = {}
+        failing: set[tuple[str, str]] = set()
         for name, connection in state.connections.items():
             breaker = connection_gates.breaker_state(connection, time_ms=state.time_ms)
             if leads and breaker != "none":
                 breakers[name] = breaker
+                if connection_gates.is_failing(connection, time_ms=state.time_ms):
+                    failing.add(name)
             if connection.policy.is_gated:
                 metrics.throttled((*name, "executions"), connection.waited_ms / 1_000, counts=leads)
                 metrics.throttled((*name, "calls"), local.get(name, 0.0), counts=True)
-        metrics.set_breaker_states(breakers)
+        metrics.set_breaker_states(breakers, failing)
 
     async def _update_periodically(self) -> None:
         while True:

@@ -186,6 +186,7 @@ class Submitter:
                 actor, submission, stamp, deployment, version, is_repeat=error is not None
             )
             submit_command.trace, submit_command.idempotency_key = request.credentials.trace, key
+            submit_command.has_waiting_caller = request.wait_ms > 0
             self._backdate_before_finalizing(submit_command)
             commands.append(
                 await self._run_first(request, submit_command, version)

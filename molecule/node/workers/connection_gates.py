@@ -145,7 +145,8 @@ class ConnectionGates(GateReporter):
         connection = self._state().connections[name]
         execution = ExecutionId(request.execution)
         has_pass = execution in connection.passes
-        if connection_gates.requires_pass(connection) and not has_pass:
+        is_exempt = connection.is_in_outage and not request.waits_for_target
+        if connection_gates.requires_pass(connection) and not (has_pass or is_exempt):
             return w.GateAnswer(held=connection_gates.restriction_reason(connection)), None
         # A pass (the gate admitted this execution from its queue) matters only while the gate
         # blocks other calls. Otherwise the call needs no special report.
@@ -156,7 +157,7 @@ class ConnectionGates(GateReporter):
         attempt = (request.execution, request.token)
         position = (self._state().executions[execution].accepted_serial, execution)
         is_behind = connection_gates.has_earlier_waiter(self._state(), connection, position)
-        if is_behind and not has_pass and attempt not in served:
+        if is_behind and not (has_pass or is_exempt) and attempt not in served:
             return w.GateAnswer(held=WaitReason.RATE), None
         permit = await self._get_permit(connection, requests, execution)
         if permit is None:

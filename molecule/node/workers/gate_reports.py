@@ -44,18 +44,18 @@ class _CallResults:
     """The pending and the recently committed call results of one connection."""
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    pending: dict[_Call, bool] = field(default_factory=dict)
-    """The calls that are not committed yet, each with whether it failed."""
+    pending: dict[_Call, w.GateTold] = field(default_factory=dict)
+    """The calls that are not committed yet, each with its result."""
     recorded: dict[_Call, None] = field(default_factory=dict)
     """Recently committed calls. A worker may repeat a report that was committed in another worker's
     batch.
     """
 
-    def next_batch(self) -> dict[_Call, bool]:
+    def next_batch(self) -> dict[_Call, w.GateTold]:
         """Return as many pending calls as fit into one command."""
         return dict(islice(self.pending.items(), connection_gates.FAILURES_REPORTED_MAX))
 
-    def mark_committed(self, calls: dict[_Call, bool]) -> None:
+    def mark_committed(self, calls: dict[_Call, w.GateTold]) -> None:
         """Move `calls` from the pending calls to the recently committed ones."""
         for call in calls:
             self.pending.pop(call, None)
@@ -94,19 +94,18 @@ class GateReporter:
         call = (result.execution, result.token, result.call)
         if call in results.recorded:
             return
-        results.pending[call] = result.failed
+        results.pending[call] = result
         async with results.lock:
             while call in results.pending:
                 batch = results.next_batch()
-                failed = [call_id[0] for call_id, has_failed in batch.items() if has_failed]
+                failed = [call_id[0] for call_id, each in batch.items() if each.failed]
                 command = c.RecordCalls(
                     environment=name[0],
                     connection=name[1],
                     failures=len(failed),
-                    succeeded=[
-                        call_id[0] for call_id, has_failed in batch.items() if not has_failed
-                    ],
+                    succeeded=[call_id[0] for call_id, each in batch.items() if not each.failed],
                     failed=failed,
+                    outage=any(each.outage for each in batch.values()),
                 )
                 await self._commit(c.Command(version=1, record_calls=command))
                 results.mark_committed(batch)

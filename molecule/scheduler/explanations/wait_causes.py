@@ -160,8 +160,13 @@ def gate_causes(state: ClusterState, execution_id: str) -> Iterator[Cause]:
             "opened_at_ms": connection.opened_at_ms,
             "open_until_ms": connection.open_until_ms,
         }
+        cause = (
+            f"{name} is unreachable"
+            if connection.is_in_outage
+            else f"too many calls to {name} failed"
+        )
         text = (
-            f"too many calls to {name} failed, so its circuit breaker opened for "
+            f"{cause}, so its circuit breaker opened for "
             f"{open_ms} ms, until {instants.format_utc(connection.open_until_ms)}; calls then "
             "resume with a single probe, and each success allows one more"
         )
@@ -208,7 +213,7 @@ def _gate_queue_cause(state: ClusterState, execution: Execution, connection: Con
     text = (
         f"it is number {position} of {len(connection.waiting)} in the queue for {policy.connection}"
     )
-    if policy.has_breaker:
+    if policy.has_breaker or connection.is_in_outage:
         breaker = connection_gates.breaker_state(connection, time_ms=state.time_ms)
         text += f", whose circuit breaker is {breaker}"
     if policy.at_once:

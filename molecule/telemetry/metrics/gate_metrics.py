@@ -1,6 +1,6 @@
 """Define metrics for connection gates: circuit breaker state and time spent throttled."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter
@@ -23,6 +23,14 @@ class GateMetrics:
             registry=registry,
             names=self._names,
         )
+        self._failing = SnapshotGauge(
+            "molecule_connection_failing",
+            "1 while the circuit breaker is open, or executions wait for its first successful "
+            "probe; reported by the leader.",
+            _LABELS,
+            registry=registry,
+            names=self._names,
+        )
         self._throttled = Counter(
             "molecule_connection_throttled_seconds",
             "Time that calls on this node waited for rate-limit permits. The leader adds "
@@ -32,9 +40,12 @@ class GateMetrics:
         )
         self._last_totals: dict[tuple[str, str, str], float] = {}
 
-    def set_breaker_states(self, states: Mapping[tuple[str, str], str]) -> None:
+    def set_breaker_states(
+        self, states: Mapping[tuple[str, str], str], failing: Container[tuple[str, str]] = ()
+    ) -> None:
         """Replace the states of all circuit breakers. Followers pass an empty mapping."""
         self._breakers.replace({name: _STATES[state] for name, state in states.items()})
+        self._failing.replace({name: int(name in failing) for name in states})
 
     def throttled(self, name: tuple[str, str, str], total_s: float, *, counts: bool) -> None:
         """Update the running total of throttled time for a connection.

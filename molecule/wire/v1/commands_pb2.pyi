@@ -2363,6 +2363,7 @@ class SubmitExecution(_message.Message):
     NAMES_EVENT_FIELD_NUMBER: _builtins.int
     RERUN_FAILED_BEFORE_MS_FIELD_NUMBER: _builtins.int
     TOKEN_OWNER_FIELD_NUMBER: _builtins.int
+    HAS_WAITING_CALLER_FIELD_NUMBER: _builtins.int
     RESUME_FIELD_NUMBER: _builtins.int
     NEXT_THROUGH_FIELD_NUMBER: _builtins.int
     MORE_ITEMS_FIELD_NUMBER: _builtins.int
@@ -2403,6 +2404,8 @@ class SubmitExecution(_message.Message):
     """
     token_owner: _builtins.str
     """The user who created the submitting API token, such as user:anna."""
+    has_waiting_caller: _builtins.bool
+    """The caller waits for the result."""
     next_through: _builtins.int
     """If not 0, the submission is rejected unless this is one more than the `through` of `group`."""
     running_since_ms: _builtins.int
@@ -2463,6 +2466,7 @@ class SubmitExecution(_message.Message):
         names_event: _builtins.bool = ...,
         rerun_failed_before_ms: _builtins.int = ...,
         token_owner: _builtins.str = ...,
+        has_waiting_caller: _builtins.bool = ...,
         resume: Global___ResumePoint | None = ...,
         next_through: _builtins.int = ...,
         more_items: _abc.Iterable[_builtins.int] | None = ...,
@@ -2470,7 +2474,7 @@ class SubmitExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -4348,9 +4352,12 @@ class RecordCalls(_message.Message):
     FAILURES_FIELD_NUMBER: _builtins.int
     SUCCEEDED_FIELD_NUMBER: _builtins.int
     FAILED_FIELD_NUMBER: _builtins.int
+    OUTAGE_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     connection: _builtins.str
     failures: _builtins.int
+    outage: _builtins.bool
+    """A failure showed that the target is down, and its execution will wait."""
     @_builtins.property
     def succeeded(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Executions that were admitted and whose calls succeeded."""
@@ -4365,10 +4372,11 @@ class RecordCalls(_message.Message):
         failures: _builtins.int = ...,
         succeeded: _abc.Iterable[_builtins.str] | None = ...,
         failed: _abc.Iterable[_builtins.str] | None = ...,
+        outage: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "environment", b"environment", "failed", b"failed", "failures", b"failures", "succeeded", b"succeeded"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "environment", b"environment", "failed", b"failed", "failures", b"failures", "outage", b"outage", "succeeded", b"succeeded"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

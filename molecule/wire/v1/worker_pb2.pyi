@@ -633,10 +633,13 @@ class GateAsk(_message.Message):
     CONNECTION_FIELD_NUMBER: _builtins.int
     EXECUTION_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
+    WAITS_FOR_TARGET_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     connection: _builtins.str
     execution: _builtins.str
     token: _builtins.int
+    waits_for_target: _builtins.bool
+    """The automatic circuit breaker applies to this call."""
     def __init__(
         self,
         *,
@@ -644,10 +647,11 @@ class GateAsk(_message.Message):
         connection: _builtins.str = ...,
         execution: _builtins.str = ...,
         token: _builtins.int = ...,
+        waits_for_target: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "environment", b"environment", "execution", b"execution", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "environment", b"environment", "execution", b"execution", "token", b"token", "waits_for_target", b"waits_for_target"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -665,6 +669,7 @@ class GateTold(_message.Message):
     FAILED_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
     CALL_FIELD_NUMBER: _builtins.int
+    OUTAGE_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     connection: _builtins.str
     execution: _builtins.str
@@ -672,6 +677,8 @@ class GateTold(_message.Message):
     token: _builtins.int
     """With `call`, identifies the report so that a duplicate is counted once."""
     call: _builtins.int
+    outage: _builtins.bool
+    """As in RecordCalls."""
     def __init__(
         self,
         *,
@@ -681,10 +688,11 @@ class GateTold(_message.Message):
         failed: _builtins.bool = ...,
         token: _builtins.int = ...,
         call: _builtins.int = ...,
+        outage: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["call", b"call", "connection", b"connection", "environment", b"environment", "execution", b"execution", "failed", b"failed", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["call", b"call", "connection", b"connection", "environment", b"environment", "execution", b"execution", "failed", b"failed", "outage", b"outage", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1369,6 +1377,7 @@ class RunExecution(_message.Message):
     RESTORED_AT_MS_FIELD_NUMBER: _builtins.int
     PRIMARY_LOST_AT_MS_FIELD_NUMBER: _builtins.int
     PROTECTED_FIELD_NUMBER: _builtins.int
+    WAITS_FOR_TARGETS_FIELD_NUMBER: _builtins.int
     HAS_NEW_KEYS_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
     MAY_REPEAT_FIELD_NUMBER: _builtins.int
@@ -1412,6 +1421,8 @@ class RunExecution(_message.Message):
     """Last contact before a promotion without protected mode."""
     protected: _builtins.bool
     """Effects wait for the standby."""
+    waits_for_targets: _builtins.bool
+    """No caller waits, so `options.outage_wait` applies."""
     has_new_keys: _builtins.bool
     """A run that a restore lost may have used other effect keys."""
     trace: _builtins.bytes
@@ -1464,6 +1475,7 @@ class RunExecution(_message.Message):
         restored_at_ms: _builtins.int = ...,
         primary_lost_at_ms: _builtins.int = ...,
         protected: _builtins.bool = ...,
+        waits_for_targets: _builtins.bool = ...,
         has_new_keys: _builtins.bool = ...,
         trace: _builtins.bytes = ...,
         may_repeat: _builtins.bool = ...,
@@ -1473,7 +1485,7 @@ class RunExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1,7 +1,7 @@
 """Ask the node whether a connection gate admits a request, and report the request's outcome.
 
 This covers circuit breakers, rate limits and operator overrides; the node and the cluster decide.
-Connections without any of these never get here.
+A connection without any of these gets here only during an outage.
 
 Invariant: a request is sent only while its permit is valid. The outcome of a request that was
 admitted individually, such as a circuit breaker probe, is reported before anything acts on it.
@@ -31,6 +31,8 @@ from molecule.worker.node_client.assignment_client import FENCED_CODES, NodeCall
 _SENDING: Final = threading.Lock()
 """Orders a first send, which may be in a thread, with the revocation of its guard."""
 _PAUSE_S: Final = 0.1
+_RETRIES_BEFORE_OUTAGE: Final = 2
+"""A fault that a quick retry overcomes is not worth a test or an open circuit breaker."""
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
 
 
@@ -123,8 +125,26 @@ class GateClient:
 
     def is_gated(self, gate: GatePolicy) -> bool:
         """Return True if the connection has a circuit breaker, rate limit or operator override."""
-        has_override = f"{self._order.environment}/{gate.connection}" in self._overrides
-        return gate.has_breaker or gate.has_rate or has_override
+        return gate.has_breaker or gate.has_rate or self._is_restricted(gate.connection)
+
+    def _is_restricted(self, connection: str | None) -> bool:
+        return f"{self._order.environment}/{connection}" in self._overrides
+
+    def suspects_outage(self, item: PerformRequest, event: RequestFailed) -> bool:
+        """Return whether to check if this failure is an outage that the request must wait for."""
+        if not item.waits_for_target or event.is_rerouted:
+            return False
+        is_unknown = event.sent and event.failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
+        return (
+            item.retry >= min(_RETRIES_BEFORE_OUTAGE, self._limits.retry_default_max)
+            or self._is_restricted(item.step.connection)
+            # This request gets no retry, but the breaker keeps later ones from being in doubt too.
+            or (is_unknown and item.step.effect is Effect.ONCE)
+        )
+
+    async def open_breaker(self, item: PerformRequest, gate: GatePolicy) -> None:
+        """Report an outage, which opens the connection's automatic circuit breaker."""
+        await self._report(item, gate, has_failed=True, is_outage=True)
 
     async def send_through(
         self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
@@ -136,7 +156,7 @@ class GateClient:
         while loop.time() < until_s:
             try:
                 async with asyncio.timeout_at(until_s):
-                    answer = await self._ask(gate.connection)
+                    answer = await self._ask(item, gate.connection)
             except TimeoutError:
                 break
             if answer.held:
@@ -155,13 +175,14 @@ class GateClient:
             return await self._record_outcome(item, gate, answer, event)
         return RequestHeld(item.call, now_ms(), reason, gate.connection)
 
-    async def _ask(self, connection: str) -> w.GateAnswer:
+    async def _ask(self, item: PerformRequest, connection: str) -> w.GateAnswer:
         order = self._order
         request = w.GateAsk(
             environment=order.environment,
             connection=connection,
             execution=order.execution,
             token=order.token,
+            waits_for_target=item.waits_for_target,
         )
         while True:
             answer = await self._calls.call(w.FromWorker(gate_ask=request))
@@ -177,18 +198,12 @@ class GateClient:
         Returns `event`, or `RequestHeld` for a failed circuit breaker probe that is safe to repeat,
         so that the probe does not use up one of the step's tries.
         """
+        if isinstance(event, RequestFailed) and event.opened_breaker == gate.connection:
+            return event
         has_failed = isinstance(event, RequestFailed) and event.failure.error_class in _TRANSIENT
         if not answer.passed and not (gate.has_breaker and has_failed):
             return event
-        report = w.GateTold(
-            environment=self._order.environment,
-            connection=gate.connection,
-            execution=self._order.execution,
-            token=self._order.token,
-            call=item.call,
-            failed=has_failed,
-        )
-        await self._report(report)
+        await self._report(item, gate, has_failed=has_failed)
         is_trial = gate.has_breaker and answer.passed
         if isinstance(event, RequestFailed) and has_failed and is_trial:
             is_certain = event.failure.error_class is ErrorClass.TRANSIENT_DEFINITE
@@ -196,8 +211,19 @@ class GateClient:
                 return RequestHeld(item.call, event.at_ms, WaitReason.BREAKER, gate.connection)
         return event
 
-    async def _report(self, report: w.GateTold) -> None:
+    async def _report(
+        self, item: PerformRequest, gate: GatePolicy, *, has_failed: bool, is_outage: bool = False
+    ) -> None:
         """Resend the report until it is committed, or until the attempt has lost its assignment."""
+        report = w.GateTold(
+            environment=self._order.environment,
+            connection=gate.connection,
+            execution=self._order.execution,
+            token=self._order.token,
+            call=item.call,
+            failed=has_failed,
+            outage=is_outage,
+        )
         while True:
             answer = await self._calls.call(w.FromWorker(gate_told=report))
             if answer.done or (answer.definite and answer.code in FENCED_CODES):

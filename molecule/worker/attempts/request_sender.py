@@ -35,6 +35,7 @@ from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 from molecule.support.call_timeouts import RollingTimeouts
+from molecule.worker.attempts import outage_detection
 from molecule.worker.attempts.call_meter import CallMeter
 from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
 from molecule.worker.attempts.connection_gates import (
@@ -226,8 +227,22 @@ class RequestSender:
         if not isinstance(event, RequestDelayed):
             self._metrics.record_request(item, event)
         if isinstance(event, RequestFailed) and self._rerouter.applies_to(item, opened):
-            return replace(await self._rerouter.review(item, opened, event), at_ms=self._now_ms())
+            event = replace(await self._rerouter.review(item, opened, event), at_ms=self._now_ms())
+        if isinstance(event, RequestFailed) and self._gates.suspects_outage(item, event):
+            event = replace(await self._review_outage(item, opened, event), at_ms=self._now_ms())
         return event
+
+    async def _review_outage(
+        self, item: PerformRequest, opened: OpenedProcess, event: RequestFailed
+    ) -> RequestFailed:
+        """Mark an outage, and open the automatic circuit breaker unless one is configured."""
+        name = await outage_detection.unreachable_connection(item, opened, event)
+        gate = opened.gate(item.step.connection)
+        # A request passes only the gate of its first connection.
+        if name != item.step.connection or gate.has_breaker or item.step.guard.has_breaker:
+            return replace(event, is_outage=bool(name))
+        await self._gates.open_breaker(item, gate)
+        return replace(event, is_outage=True, opened_breaker=name)
 
     async def _call_component(
         self, item: PerformRequest, opened: OpenedProcess, permit: Permit

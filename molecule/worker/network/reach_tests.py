@@ -10,6 +10,7 @@ from typing import Final
 from molecule.definition import network_dependencies
 from molecule.definition.resources.build_results import Connection
 from molecule.engine.protocol.failures import escape_invalid, from_error
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.network.probe import Probe, ProbeContext
@@ -38,10 +39,15 @@ def suggests_unreachable(code: str) -> bool:
     return code in _UNREACHABLE_CODES
 
 
-async def run(opened: OpenedProcess, name: str, within_s: float) -> w.ConnectionTested:
-    """Run the connector's own test. After a rejected login, only connect to the target."""
+async def run(
+    opened: OpenedProcess, name: str, within_s: float, *, needs_ready: bool = False
+) -> w.ConnectionTested:
+    """Run the connector's own test. After a rejected login, only connect to the target.
+
+    With `needs_ready`, a target that answers with a transient error counts as unreachable.
+    """
     # A client that is cancelled may wait for its unreachable server, so the result does not wait.
-    test = asyncio.create_task(_test(opened, name, within_s))
+    test = asyncio.create_task(_test(opened, name, within_s, needs_ready=needs_ready))
     try:
         await asyncio.wait([test], timeout=within_s)
     finally:
@@ -49,7 +55,9 @@ async def run(opened: OpenedProcess, name: str, within_s: float) -> w.Connection
     return _unreachable(opened, f"no response within {within_s:g} s") if is_late else test.result()
 
 
-async def _test(opened: OpenedProcess, name: str, within_s: float) -> w.ConnectionTested:
+async def _test(
+    opened: OpenedProcess, name: str, within_s: float, *, needs_ready: bool
+) -> w.ConnectionTested:
     connection = opened.process.connections[name]
     if is_folder(connection) and await is_root_missing(connection, within_s):
         return _unreachable(opened, f"the folder {connection.config.text('root')} is missing")
@@ -64,7 +72,8 @@ async def _test(opened: OpenedProcess, name: str, within_s: float) -> w.Connecti
     except StepError as error:
         if backoff is not None:
             backoff.record(from_error(error))
-        if suggests_unreachable(error.error_code):
+        is_unready = needs_ready and error.error_class is ErrorClass.TRANSIENT_DEFINITE
+        if suggests_unreachable(error.error_code) or (is_unready and not error.is_login_rejected):
             return _unreachable(opened, error.message)
         if not error.is_login_rejected:
             return await _connect(opened, name, within_s)

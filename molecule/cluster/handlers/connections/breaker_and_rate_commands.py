@@ -13,6 +13,7 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records.connection import Connection
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.settings.connection_gate_policy import GatePolicy
 from molecule.wire.v1 import commands_pb2 as wire
 
 PERMITS_MAX = 1_000
@@ -24,17 +25,23 @@ def record_calls(state: ClusterState, command: wire.RecordCalls, changes: Change
     """Record call results, which open or close the circuit breaker.
 
     A closed breaker opens when the failures in its window reach the threshold. A half-open breaker
-    opens on the first failed probe.
+    opens on the first failed probe. If none is configured, an outage opens the automatic breaker.
     """
     connection = state.connections.get((command.environment, command.connection))
-    # Without a breaker, results are reported only for the probes after an override is lifted.
+    if connection is None and command.outage:
+        # A version that was never activated has configured no gates.
+        connection = Connection(command.environment, GatePolicy(command.connection))
+    # Without a breaker, only outages and the results of probes are reported.
     if connection is None or not (
-        connection.policy.has_breaker or connection_gates.requires_pass(connection)
+        connection.policy.has_breaker
+        or connection_gates.requires_pass(connection)
+        or command.outage
     ):
         return Rejected("no_breaker")
     if not 0 <= command.failures <= connection_gates.FAILURES_REPORTED_MAX:
         return Rejected("invalid", {"field": "failures"})
 
+    state.connections[connection.key] = connection
     connection_gates.mark_dirty(changes, connection.key)
     is_restricted = connection_gates.requires_pass(connection)
     successful_probes = [
@@ -45,11 +52,13 @@ def record_calls(state: ClusterState, command: wire.RecordCalls, changes: Change
     failed_probes = [name for name in command.failed if ExecutionId(name) in connection.passes]
     if is_restricted:
         connection.successes += len(successful_probes)
-        if failed_probes and connection.policy.has_breaker:
+        if failed_probes and (connection.policy.has_breaker or command.outage):
             connection_gates.trip(state, connection, changes)
         for name in failed_probes:
             connection_gates.use_pass(state, connection, ExecutionId(name), changes)
-    elif command.failures and _record_failures(state, connection, command.failures):
+    elif not connection.policy.has_breaker or (
+        command.failures and _record_failures(state, connection, command.failures)
+    ):
         connection_gates.trip(state, connection, changes)
     connection_gates.close_if_recovered(state, connection, changes)
     return Applied(connection.trips)

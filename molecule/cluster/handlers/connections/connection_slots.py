@@ -36,7 +36,8 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
     name = _slot_name(command)
     if name in connection.places:
         return Applied()
-    has_pass = execution.id in connection.passes
+    # The automatic breaker holds back only some calls, which it does after they have a slot.
+    has_pass = execution.id in connection.passes or connection.is_in_outage
     if connection_gates.requires_pass(connection) and not has_pass:
         return Rejected(connection_gates.restriction_reason(connection).value)
     released_slot = _slot_name(command, number=command.gives)

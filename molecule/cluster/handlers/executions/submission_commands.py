@@ -346,6 +346,7 @@ def new_execution(
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),
         token_owner=sys.intern(command.token_owner),
+        has_waiting_caller=command.has_waiting_caller,
         track=_business_keys(command) if command.track else (),
         input=payload,
         priority=overlap_policy.priority_of(version, command),

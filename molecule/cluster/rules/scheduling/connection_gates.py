@@ -5,7 +5,7 @@ A gate combines a circuit breaker, a rate limit and a concurrency limit.
 admit next. The admitted execution gets a pass: the leader's permission to make its call.
 
 Invariant: executions wait in acceptance order, and while a gate is restricted no execution calls
-without a pass.
+without a pass. The automatic breaker exempts some calls; see `Connection.is_in_outage`.
 """
 
 import bisect
@@ -27,6 +27,8 @@ PASS_MS: Final = 10_000
 the gate's capacity.
 """
 FAILURES_REPORTED_MAX: Final = 1_000
+_OUTAGE_OPEN_MS_MIN: Final = 2_000
+_OUTAGE_OPEN_MS_MAX: Final = 30_000
 
 _RUNNABLE: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 
@@ -65,15 +67,26 @@ def phase(connection: Connection, *, time_ms: int) -> str:
 def breaker_state(connection: Connection, *, time_ms: int) -> str:
     """Return the circuit breaker's state, ignoring any pause; `none` if there is no breaker.
 
-    A connection that an operator has tripped is `open` even if it has no breaker.
+    A connection that an operator has tripped is `open` even if it has no breaker. The automatic
+    breaker is shown only while it is open or executions wait for it.
     """
     if "trip" in connection.overrides:
         return "open"
-    if not connection.policy.has_breaker:
+    is_active = time_ms < connection.open_until_ms or connection.waiting or connection.passes
+    if not (connection.policy.has_breaker or (connection.is_in_outage and is_active)):
         return "none"
     if not connection.open_until_ms:
         return "closed"
     return "open" if time_ms < connection.open_until_ms else "half_open"
+
+
+def is_failing(connection: Connection, *, time_ms: int) -> bool:
+    """Return whether the breaker is open, or executions wait for its first successful probe."""
+    breaker = breaker_state(connection, time_ms=time_ms)
+    is_probing = bool(connection.waiting or connection.passes) and not connection.successes
+    return breaker == "open" or (
+        breaker == "half_open" and is_probing and not connection.is_blocked
+    )
 
 
 def has_earlier_waiter(
@@ -261,16 +274,25 @@ def revoke_all_passes(state: ClusterState, connection: Connection, changes: Chan
 
 
 def trip(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Open the circuit breaker, which blocks all calls for the configured time."""
+    """Open the circuit breaker, which blocks all calls for a time."""
+    open_ms = _open_ms(connection)
     revoke_all_passes(state, connection, changes)
     connection.failures = ()
     connection.successes = 0
     connection.trips += 1
     connection.opened_at_ms = state.time_ms
     connection.opened_index = state.index
-    connection.open_until_ms = state.time_ms + connection.policy.open_ms
+    connection.open_until_ms = state.time_ms + open_ms
     facts = {"environment": connection.environment, "connection": connection.policy.connection}
     changes.alarms.append(Alarm("breaker_opened", {**facts, "trips": connection.trips}))
+
+
+def _open_ms(connection: Connection) -> int:
+    """Return the next open period. The automatic breaker doubles it after each failed probe."""
+    if connection.policy.has_breaker:
+        return connection.policy.open_ms
+    previous_ms = 0 if connection.successes else connection.open_until_ms - connection.opened_at_ms
+    return min(max(2 * previous_ms, _OUTAGE_OPEN_MS_MIN), _OUTAGE_OPEN_MS_MAX)
 
 
 def ramp_up(state: ClusterState, connection: Connection, changes: Changes) -> None:
@@ -285,7 +307,9 @@ def ramp_up(state: ClusterState, connection: Connection, changes: Changes) -> No
 def close_if_recovered(state: ClusterState, connection: Connection, changes: Changes) -> None:
     """Close a half-open breaker once a probe has succeeded and no execution is waiting."""
     is_half_open = phase(connection, time_ms=state.time_ms) == "half_open"
-    if is_half_open and connection.successes and not connection.waiting and not connection.passes:
+    # Under steady traffic some probe is always in flight, so the automatic breaker ignores them.
+    has_probes = connection.passes and not connection.is_in_outage
+    if is_half_open and connection.successes and not connection.waiting and not has_probes:
         close_breaker(state, connection, changes)
 
 

@@ -68,6 +68,16 @@ class Connection:
         return "pause" in self.overrides or "trip" in self.overrides
 
     @property
+    def is_in_outage(self) -> bool:
+        """True while the automatic circuit breaker is open or half open.
+
+        That breaker holds back only the calls that wait for their target (`options.outage_wait`).
+        The ramp-up after an override differs from it in having no open period.
+        """
+        is_open = self.open_until_ms > self.opened_at_ms
+        return is_open and not self.policy.has_breaker and not self.is_blocked
+
+    @property
     def is_overridden_or_open(self) -> bool:
         """True while calls must check the gate even if the configuration sets no limits."""
         return bool(self.overrides) or self.open_until_ms > 0

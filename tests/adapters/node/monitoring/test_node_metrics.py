@@ -370,6 +370,7 @@ async def test_gates_of_connections_are_measured(watched: Watched) -> None:
     await watched.node.commit_command(record_calls=failed)
     watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) == 2
+    assert watched.figure("connection_failing", **desk) == 1
     watched.leads = False
     watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) is None

@@ -21,9 +21,9 @@ KAFKA = "{type: kafka, connection: bus, topics: t, partitioned: %s}"
 
 def repository(options: str, step: str = PUT, trigger: str = "{type: manual}") -> dict[str, bytes]:
     texts = {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\ntrigger: {trigger}\n"
+        "processes/p.yaml": f"molecule: 2\nprocess: p\ntrigger: {trigger}\n"
         f"options: {{{options}}}\nsteps: [{step}]\n",
-        "processes/q.yaml": f"molecule: 1\nprocess: q\ntrigger: {{type: called}}\nsteps: [{POST}]",
+        "processes/q.yaml": f"molecule: 2\nprocess: q\ntrigger: {{type: called}}\nsteps: [{POST}]",
         "connections/api.yaml": "connection: api\nconnector: http\n",
         "connections/bus.yaml": "connection: bus\nconnector: kafka\n",
         "connections/disk.yaml": "connection: disk\nconnector: file\n",

@@ -381,3 +381,35 @@ def test_why_gives_no_queue_position_for_an_execution_that_just_resumed() -> Non
         "answers"
     ]
     assert all("it is number" not in answer["text"] for answer in answers)
+
+
+def report_outage(replica: Replica, name: str) -> None:
+    calls = wire.RecordCalls(
+        environment=ENVIRONMENT, connection="crm", failures=1, failed=[name], outage=True
+    )
+    replica.say(record_calls=calls)
+
+
+def test_the_automatic_breaker_backs_off_and_is_failing_until_a_probe_succeeds() -> None:
+    replica = a_replica(wire.GatePolicy(connection="crm"))
+    replica.start("e1", version="v2")
+    hold(replica, "e2", "e3")
+    for open_s in (2, 4, 8, 16, 30, 30):
+        report_outage(replica, "e1")
+        hold(replica, "e1")
+        assert crm(replica).open_until_ms - crm(replica).opened_at_ms == open_s * 1_000
+        assert go_on(replica) == []
+        replica.at_ms += open_s * 1_000
+        assert go_on(replica) == ["e1"]
+        assert connection_gates.is_failing(crm(replica), time_ms=replica.at_ms)
+    told(replica, well=("e1",))
+    assert not connection_gates.is_failing(crm(replica), time_ms=replica.at_ms)
+    assert go_on(replica) == ["e2", "e3"]
+    assert not crm(replica).is_overridden_or_open
+    assert state_checks.violations(replica.state) == []
+
+
+def test_an_automatic_breaker_without_waiting_work_raises_no_alert() -> None:
+    replica = a_replica(wire.GatePolicy(connection="crm"))
+    report_outage(replica, "e1")
+    assert not connection_gates.is_failing(crm(replica), time_ms=replica.at_ms + 2_000)

@@ -1,0 +1,80 @@
+"""With the defaults of language version 2, work waits for a target that refuses connections."""
+
+import json
+
+import pytest
+
+from molecule.cli.client.polling import poll_until
+from tests.cluster.polling import retry_until_success
+
+pytestmark = pytest.mark.asyncio(loop_scope="session")
+
+ENVIRONMENT = "outages"
+PAY = {
+    "id": "pay",
+    "type": "http.request",
+    "connection": "bank",
+    "method": "POST",
+    "path": "/told/${name}",
+}
+PROCESSES = {
+    "outage-default": {"options": {"concurrency": {"by": "key"}}, "steps": [PAY]},
+    "outage-limit": {"options": {"outage_wait": "3s"}, "steps": [PAY]},
+    "outage-retry": {"steps": [PAY | {"retry": {"max": 1}}]},
+    "outage-version-1": {"molecule": 1, "steps": [PAY]},
+}
+
+
+async def test_payments_outlast_an_outage_in_order_while_exempt_work_fails(own_cluster):
+    cluster = own_cluster  # A second environment would leave the shared cluster without a default.
+    connections = {"bank": {"base_url": cluster.fragile.url}}
+    files = {
+        **{
+            f"processes/{name}": {"molecule": 2, "process": name, **body}
+            for name, body in PROCESSES.items()
+        },
+        "connections/bank": {"connection": "bank", "connector": "http"},
+        f"environments/{ENVIRONMENT}": {"environment": ENVIRONMENT, "connections": connections},
+    }
+    await cluster.deployed(
+        {f"{path}.yaml": json.dumps(body) for path, body in files.items()}, ENVIRONMENT
+    )
+    prefix = cluster.name("outage")
+
+    async def submit(process, name, key="", **query):
+        name = f"{prefix}.{name}"
+        body = {
+            "process": process,
+            "environment": ENVIRONMENT,
+            "input": {"name": name, "key": key or name},
+        }
+        response = await retry_until_success(
+            lambda: cluster.post("/api/v1/executions", body, key=name, **query)
+        )
+        return response.json()["execution"]
+
+    async def breaker_state():
+        return (await cluster.read(f"connections/{ENVIRONMENT}/bank", fresh="true"))[
+            "breaker_state"
+        ]
+
+    async def is_open():
+        return await breaker_state() == "open" or None
+
+    await cluster.fragile.go_away()
+    try:
+        payments = [await submit("outage-default", number, "account") for number in range(4)]
+        await poll_until(is_open, what="the automatic breaker to open", within_s=120)
+        payments.append(await submit("outage-default", "other"))
+        failing = [await submit(name, name) for name in PROCESSES if name != "outage-default"]
+        failing.append(await submit("outage-default", "awaited", wait="2s"))
+        for execution in failing:
+            ended = await cluster.ended(execution, within_s=120)
+            assert (ended["state"], ended["reason"]) == ("FAILED", "connection_failed")
+    finally:
+        await cluster.fragile.come_back()
+    await cluster.all_completed(payments, within_s=120)
+    received = [name for name, _ in cluster.fragile.effects if name.startswith(f"{prefix}.")]
+    received.remove(f"{prefix}.other")
+    assert received == [f"{prefix}.{number}" for number in range(4)]
+    assert await breaker_state() == "none"
