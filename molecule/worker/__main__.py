@@ -47,6 +47,7 @@ from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.node_secrets import NodeSecrets
+from molecule.worker.security.pending_tokens import PendingTokens
 from molecule.worker.security.redaction import RedactedStream, Redactor
 from molecule.worker.security.shared_tokens import SharedTokens
 from molecule.worker.services.node_requests import Design
@@ -109,7 +110,7 @@ async def _run(
     timing = config.effective_timing
     vault = Vault.of_node(config)
     NODE.keep(config)
-    tokens = SharedTokens(stream.call, vault, redactor)
+    tokens = SharedTokens(stream.call, vault, redactor, PendingTokens(Path(config.data)))
     packages = ProcessCache(
         registry,
         config.limits,
@@ -146,8 +147,10 @@ async def _run(
     try:
         async with asyncio.TaskGroup() as tasks:
             unwrapping = tasks.create_task(vault.preload())
+            recovering = tasks.create_task(tokens.recover())
             await host.run(hello, partial(worker_client.open_stream, connection, tasks))
             unwrapping.cancel()
+            recovering.cancel()
     finally:
         processing.close()
         with contextlib.suppress(Exception):

@@ -1,7 +1,7 @@
 """Refresh OAuth2 tokens once for the whole cluster, through the replicated state.
 
-A worker takes the credential's lock, exchanges the refresh token and commits the result. Other
-workers wait for the lock and then read that result.
+A worker takes the credential's lock, exchanges the refresh token, saves the result on its node and
+commits it. Other workers wait for the lock and then read that result.
 
 Invariant: an access token is returned only after its refresh token has been committed.
 
@@ -27,6 +27,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import CredentialUnavailable, NeedsFinalize, StepError
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.security.pending_tokens import PendingTokens
 from molecule.worker.security.redaction import Redactor
 
 _log = structlog.get_logger()
@@ -94,6 +95,12 @@ class SharedTokens:
     call: NodeCall
     vault: TokenVault
     redactor: Redactor
+    pending: PendingTokens
+
+    async def recover(self) -> None:
+        """Commit the tokens that a worker of this node received before it was killed."""
+        for store in await asyncio.to_thread(self.pending.load):
+            await self._store(store)
 
     async def access_token(
         self, environment: str, name: str, purpose: str, refresh: Refresh, *, rejected: str
@@ -105,6 +112,10 @@ class SharedTokens:
         )
         delay_s = _POLL_S_MIN
         while True:
+            # Some servers revoke the whole chain if they see a spent refresh token again.
+            for store in await asyncio.to_thread(self.pending.load):
+                if (store.environment, store.name) == (environment, name):
+                    await self._store(store)
             seen = await self._send(lock, c.Command(version=1, lock_tokens=lock))
             token = seen.access_token(purpose)
             if token is not None and (token.text == rejected or loop.time() >= token.expires_at):
@@ -132,14 +143,24 @@ class SharedTokens:
             lock.version, lock.serial = seen.version, seen.serial
 
     async def _commit(self, lock: c.LockTokens, tokens: bytes) -> _Snapshot:
-        command = _store_command(lock, tokens)
+        store = _store_command(lock, tokens).store_tokens
+        try:
+            await asyncio.to_thread(self.pending.save, store)
+        except OSError as error:
+            _log.warning("oauth2_tokens_not_saved", credential=lock.name, reason=str(error))
+        return self._read(lock, *await self._store(store))
+
+    async def _store(self, store: c.StoreTokens) -> tuple[w.WordOutcome, float]:
+        """Commit new tokens, and return the outcome with the time at which it was requested."""
+        command = c.Command(version=1, store_tokens=store)
         while True:
             asked_at = asyncio.get_running_loop().time()
             answer = await self.call(_message(command))
             if answer.done:
-                return self._read(lock, answer.outcomes[0], asked_at)
-            # Never give up, because this is the only copy of the new refresh token.
-            _log.warning("oauth2_tokens_not_stored", credential=lock.name, reason=answer.message)
+                await asyncio.to_thread(self.pending.discard, store)
+                return answer.outcomes[0], asked_at
+            # Never give up, because this node has the only copy of the new refresh token.
+            _log.warning("oauth2_tokens_not_stored", credential=store.name, reason=answer.message)
             await asyncio.sleep(_POLL_S_MAX)
 
     async def _send(self, lock: c.LockTokens, command: c.Command) -> _Snapshot:

@@ -11,6 +11,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
+from molecule.component.clients.token_store import IssuedTokens
 from molecule.connectors.http.connector import Http
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -20,6 +21,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security import shared_tokens
 from molecule.worker.security.credential_store import Credentials
+from molecule.worker.security.pending_tokens import PendingTokens
 from molecule.worker.security.redaction import Redactor
 from tests.components.builders import a_client, performed
 from tests.fakes import token_server
@@ -41,6 +43,7 @@ class Cluster:
         self.vault = Vault(f"file:{key_file}", node="n1")
         self.replica = Replica()
         self.clients = []
+        self.pending = PendingTokens(key_file.parent)
         self.failing_stores = 0
         self.answers = asyncio.Queue()
         self.set_credential(server.refresh_token)
@@ -62,7 +65,7 @@ class Cluster:
 
     async def worker(self, **auth):
         redactor = Redactor()
-        tokens = shared_tokens.SharedTokens(self.call, self.vault, redactor)
+        tokens = shared_tokens.SharedTokens(self.call, self.vault, redactor, self.pending)
         credentials = Credentials(self.vault, redactor, tokens=tokens)
         package = credential_views.encrypted_for_workers(self.replica.state, ENVIRONMENT)
         credentials.put(ENVIRONMENT, package.SerializeToString())
@@ -136,6 +139,40 @@ async def test_the_commit_is_retried_before_the_token_is_used(cluster):
     cluster.failing_stores = 3
     await cluster.request()
     assert (cluster.failing_stores, len(cluster.server.forms)) == (0, 1)
+
+
+@pytest.mark.parametrize("recovers_at_start", [True, False])
+async def test_a_token_survives_a_worker_that_dies_before_the_commit(
+    cluster, tmp_path, recovers_at_start
+):
+    async def rotate(_spent):
+        return IssuedTokens("access", 60, 60, cluster.server.authorize_again())
+
+    async def die_at_commit(message):
+        if message.word.commands[0].store_tokens.tokens:
+            raise ProcessLookupError
+        return await cluster.call(message)
+
+    def worker(call):
+        return shared_tokens.SharedTokens(call, cluster.vault, Redactor(), cluster.pending)
+
+    with pytest.raises(ProcessLookupError):
+        await worker(die_at_commit).access_token(*NAME, "purpose", rotate, rejected="")
+    (saved,) = tmp_path.glob("*.pending-tokens")
+    assert cluster.server.refresh_token.encode() not in saved.read_bytes()
+    cluster.replica.at_ms += 60_000
+    if recovers_at_start:
+        await worker(cluster.call).recover()
+        assert not saved.exists()
+    await cluster.request()
+    assert (cluster.server.reused, cluster.pending.load()) == ([], [])
+
+
+async def test_a_disk_that_cannot_be_written_does_not_prevent_the_commit(cluster, tmp_path):
+    cluster.pending = PendingTokens(tmp_path / "missing")
+    await cluster.request()
+    await cluster.request()
+    assert len(cluster.server.forms) == 1
 
 
 async def test_the_lock_of_a_dead_worker_expires(cluster):
