@@ -4,6 +4,7 @@ A generator yields an `ApiRequest` and receives its `ApiResponse`, or has its `C
 in. The generator of an iterating call also yields the items for the caller.
 """
 
+import logging
 import math
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
@@ -87,6 +88,14 @@ def submit(
     """Submit one execution, and wait up to `wait_s` for it."""
     first_s = min(wait_s, _WAIT_S_MAX)
     body = {"process": process, "documents": list(documents), **_without(options, "key")}
+    if not body["documents"]:
+        # `submit(process, *rows)` with no rows looks the same, and must not invent a row.
+        logging.getLogger(__name__).warning(
+            "%s was submitted without documents, so only steps with `when_empty: run` will run. "
+            "To start a load, pass an empty document: submit(%r, {})",
+            process,
+            process,
+        )
     call = routes.SUBMIT.request(
         f"submit to {process}", query=_wait_query(first_s), body=to_document(body), wait_s=first_s
     )

@@ -46,6 +46,7 @@ _FREE_TEXT_KEYS: Final = ("error", "reason", "why", "source", "text")
 _EVENTS_WITHOUT_DATA: Final = frozenset(
     {
         "mqtt_messages_dropped",
+        "oauth2_tokens_not_saved",
         "oauth2_tokens_not_stored",
         "traces_not_sent",
         "vault_secret_not_refreshed",

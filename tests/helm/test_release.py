@@ -48,7 +48,7 @@ def unpack_bundle(folder, code=""):
 
 def install(bundle, into):
     command = [sys.executable, bundle / "install.py", into]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+    return subprocess.run(command, capture_output=True, text=True, check=False, umask=0o027)
 
 
 def test_a_bundle_serves_every_patch_release_of_its_python():
@@ -96,6 +96,7 @@ def test_a_rebuild_replaces_the_installation_and_an_altered_wheel_does_not(tmp_p
     wheel(bundle / "wheels", "product", "altered = 3")
     assert "unpack the bundle again" in install(bundle, tmp_path / "env").stderr
     assert next(tmp_path.glob("env/lib/*/site-packages/product.py")).read_text() == "second = 2"
+    assert all(path.stat().st_mode & 0o004 for path in (tmp_path / "env").rglob("*"))
 
 
 @pytest.mark.parametrize(

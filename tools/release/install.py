@@ -21,6 +21,7 @@ INSTALLED = "bundle-requirements.txt"
 
 
 def main() -> None:
+    os.umask(0o022)  # The service's user has to read the installation.
     if len(sys.argv) > 2 and sys.argv[1] == "server":
         _set_up_server()
     parser = argparse.ArgumentParser(description=__doc__)
@@ -38,7 +39,6 @@ def main() -> None:
 def _set_up_server() -> None:
     if os.geteuid() != 0:
         sys.exit("install: only root can set up a server. Use sudo.")
-    os.umask(0o022)  # The service's user has to read the installation.
     try:
         problem = _platform_problem() or _folder_problem(SERVER_FOLDER) or _install_for_server()
     except OSError as error:

@@ -22,7 +22,10 @@ _YEAR_MS: Final = 365 * 86_400_000
 
 
 class _Input(Body):
-    input: Any = Field(None, description="Value of a single input document.")
+    input: Any = Field(
+        None,
+        description="Value of a single input document. Without it and `documents`, it is `{}`.",
+    )
     documents: list[Any] | None = Field(
         None,
         description=(
@@ -48,10 +51,10 @@ class _Input(Body):
 
     @property
     def values(self) -> list[Any]:
-        """One value per input document; empty if the caller sent neither field."""
+        """One value per input document. Steps need a document to run, so the default is `{}`."""
         if self.documents is not None:
             return self.documents
-        return [self.input] if "input" in self.model_fields_set else []
+        return [self.input] if "input" in self.model_fields_set else [{}]
 
 
 class SubmitBody(_Input):

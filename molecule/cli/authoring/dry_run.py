@@ -189,7 +189,7 @@ def _build_request(
 ) -> dict[str, Any]:
     request: dict[str, Any] = dict(before[_REQUEST_KEY]) if before is not None else {}
     if answers is not None:
-        request = {"documents": request.get("documents", []), **_load_answers(answers)}
+        request = {"documents": request.get("documents", [{}]), **_load_answers(answers)}
     if document:
         is_file = document == "-" or not document.lstrip().startswith(("{", "[", '"'))
         request["documents"] = (
@@ -197,7 +197,7 @@ def _build_request(
             if is_file
             else input_documents.read_documents(document, None)
         )
-    return {"documents": [], **request}
+    return {"documents": [{}], **request}
 
 
 def _load_answers(path: Path) -> dict[str, Any]:

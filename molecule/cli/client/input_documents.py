@@ -12,12 +12,12 @@ from molecule.model.encoding import lossless_json
 
 
 def read_documents(text: str | None, file: Path | None) -> list[Any]:
-    """Return the input documents in order, or an empty list if there is no input."""
+    """Return the input documents in order, or one empty document if there is no input."""
     _check_single_source(text, file)
     if text is not None:
         return [_parse_inline(text)]
     if file is None:
-        return []
+        return [{}]
     raw = read_content(file)
     are_lines = file.suffix in {".jsonl", ".ndjson"} or _is_json_lines(raw)
     return _from_bytes(raw, _source_name(file), are_lines=are_lines)

@@ -56,7 +56,7 @@ def submit(
     process: Annotated[str, Parameter(help="Name of the process.")],
     *,
     document: Annotated[
-        str | None, Parameter(name="--input", help="Input document as JSON.")
+        str | None, Parameter(name="--input", help="Input document as JSON. Default: `{}`.")
     ] = None,
     file: Annotated[
         Path | None,

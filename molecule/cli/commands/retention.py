@@ -44,11 +44,21 @@ def show(*, shared: CommonOptions = SHARED) -> None:
     if shared.output != "table":
         output.show(answer, form=shared.output)
         return
-    where = f" ({answer['fullest_node']})" if answer["fullest_node"] else ""
-    output.print_status(f"disk pressure level: {answer['level']}{where}")
+    output.print_status(headline(answer))
     rows = [*answer["classes"], *answer["never_purged"], *answer.get("document_store", ())]
     output.print_table(rows, _CLASS_COLUMNS)
     output.print_table(answer["disks"], _DISK_COLUMNS)
+
+
+def headline(answer: Mapping[str, Any]) -> str:
+    """Name the fullest disk and the cluster's level, which ignores a voter out of service."""
+    level = f"disk pressure level: {answer['level']}"
+    if answer["level"] != "roomy" and answer["fullest_node"]:
+        level += f" ({answer['fullest_node']})"
+    if not answer["disks"]:
+        return level
+    disk = max(answer["disks"], key=lambda each: each["used_percent"])
+    return f"fullest disk: {disk['node']} ({disk['used_percent']}% used); the cluster's {level}"
 
 
 def merge_disk_reports(answer: Mapping[str, Any], snapshot: ClusterSnapshot) -> list[Any]:

@@ -72,4 +72,20 @@ def finalize(
         assume_yes=yes,
     )
     body = {"reason": reason}
-    shared.request_and_print(routes.FINALIZE_UPGRADE.request("finalize the upgrade", body=body))
+    result = shared.request(routes.FINALIZE_UPGRADE.request("finalize the upgrade", body=body))
+    if result["repeated"]:
+        _require_newest_rules(shared, result["rules"])
+    output.show(result, form=shared.output)
+
+
+def _require_newest_rules(shared: CommonOptions, rules: int) -> None:
+    """Fail if a node of an earlier release answered, which reports its own version as final."""
+    view = shared.request(routes.GET_UPGRADE.request("show the upgrade status"))
+    nodes = [node for node in view["nodes"] if node["up"] or node["voter"]]
+    if any(node["rules"] > rules for node in nodes):
+        old = ", ".join(node["id"] for node in nodes if node["rules"] <= rules)
+        raise Failure(
+            "the upgrade was not finalized",
+            why=f"these nodes still run the previous version: {old}",
+            hint="upgrade them, then run `molecule upgrade finalize` again",
+        )

@@ -10,7 +10,7 @@ from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.naming.ids import NodeId
 from molecule.model.operations.cluster import GET_RETENTION, PURGE_HISTORY, PurgeArguments
-from molecule.model.runtime.disk_usage import DiskReport
+from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
@@ -18,6 +18,7 @@ from molecule.node.replication import protobuf_conversion
 from molecule.node.retention.disk_monitor import DiskMonitor
 from molecule.node.retention.purger import Purger
 from molecule.scheduler.disk_pressure import Admission
+from molecule.scheduler.explanations import restart_safety
 from molecule.storage.documents.store import DocumentStore
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
@@ -86,6 +87,11 @@ class RetentionApi:
             for usage in used.values()
         ]
         level, node = self._disk_monitor.admission()
+        if level is DiskPressure.ROOMY:
+            # The level disregards a voter that is out of service, and defaults to this node.
+            disks = self.disks()
+            fullest = max(disks, key=lambda name: disks[name].used_percent, default=node)
+            node = next(iter(restart_safety.full_voters(state)), fullest)
         return {
             "level": level.name.lower(),
             "fullest_node": node,

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import NodeId
+from molecule.scheduler.node_health import Cause
 
 
 class RestartSafety(NamedTuple):
@@ -24,6 +25,13 @@ def failure_tolerance(state: ClusterState, voters: Sequence[str]) -> tuple[int, 
     down = [name for name in voters if not _is_up(state, name)]
     needed = len(voters) // 2 + 1
     spare = max(0, len(voters) - len(down) - needed)
+    if unhealthy := _unhealthy_with_full_disk(state, voters):
+        healthy = len(voters) - len(down) - len(unhealthy)
+        return (
+            max(0, healthy - needed),
+            f"{'; '.join(unhealthy)}; {healthy} of {len(voters)} voters are healthy "
+            f"and {needed} are needed",
+        )
     if down:
         lost = f"{_join_names(down)} {'is' if len(down) == 1 else 'are'} down"
         return spare, f"{lost}, and {needed} of {len(voters)} voters are needed"
@@ -48,6 +56,13 @@ def check_restart(state: ClusterState, voters: Sequence[str], name: str) -> Rest
             f"{why}only {len(others)} of {len(voters)} voters would be up and {needed} "
             "are needed, so nothing would be accepted until this node is back",
         )
+    unhealthy = _unhealthy_with_full_disk(state, others)
+    if name in voters and node.is_up and len(others) - len(unhealthy) < needed:
+        return RestartSafety(
+            False,
+            f"{'; '.join(unhealthy)}; fewer than {needed} healthy voters would remain, so "
+            "submissions could be refused until this node is back",
+        )
     if not any(other.is_schedulable and other.id != node.id for other in state.nodes.values()):
         return RestartSafety(
             False, "no other node can run work now, so all work would wait for this node"
@@ -67,6 +82,23 @@ def _check_standby_restart(state: ClusterState, name: str) -> RestartSafety:
     if 2 * staying <= len(replicas) and standby_protection.is_protected(state):
         return RestartSafety(False, f"{summary}, so protected effects would wait for this node")
     return RestartSafety(True, f"it neither votes nor runs work, and {summary}")
+
+
+def full_voters(state: ClusterState) -> list[NodeId]:
+    """Return the live voters that are out of service because of their disks."""
+    voters = (node for node in state.nodes.values() if node.voter and not node.standby)
+    return sorted(node.id for node in voters if node.is_up and node.health_cause == Cause.DISK)
+
+
+def _unhealthy_with_full_disk(state: ClusterState, voters: Sequence[str]) -> list[str]:
+    """Describe the live unhealthy voters, if one has a full disk.
+
+    The cluster then accepts work only while its healthy voters are a majority.
+    """
+    if set(full_voters(state)).isdisjoint(voters):
+        return []
+    nodes = (state.nodes[NodeId(name)] for name in voters if _is_up(state, name))
+    return [f"{node.id} is unhealthy: {node.health_detail}" for node in nodes if node.health_cause]
 
 
 def _is_up(state: ClusterState, name: str) -> bool:

@@ -185,3 +185,8 @@ def test_imports_are_lazy_and_light():
         "assert not {'grpc', 'pydantic', 'rich', 'google.protobuf'} & set(sys.modules)\n"
     )
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+def test_an_empty_list_of_rows_is_reported_and_invents_no_row(client, caplog):
+    assert client.submit("echo", wait=5).documents == []
+    assert "submit('echo', {})" in caplog.text

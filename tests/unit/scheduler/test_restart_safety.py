@@ -48,3 +48,13 @@ def test_a_worker_node_may_restart_while_others_take_work() -> None:
     for name in ("n1", "n2"):
         replica.say(drain_node=wire.DrainNode(node=name))
     assert not restart_safety.check_restart(replica.state, ["n1"], "n3").safe
+
+
+def test_with_a_full_disk_only_that_voter_may_restart() -> None:
+    state = Replica(nodes=3).state
+    *_, full = state.nodes.values()
+    full.voter, full.health_cause, full.health_detail = True, "disk", "its disk is full"
+    verdicts = [restart_safety.check_restart(state, VOTERS, name) for name in VOTERS]
+    assert [verdict.safe for verdict in verdicts] == [False, False, True]
+    assert verdicts[0].because.startswith("n3 is unhealthy: its disk is full")
+    assert restart_safety.failure_tolerance(state, VOTERS)[0] == 0

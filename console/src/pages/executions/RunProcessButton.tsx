@@ -113,7 +113,7 @@ function RunDialog({ environment, process, onClose }: Scope & { onClose: () => v
         )}
         <JsonField
           label="Input"
-          hint="The input document as JSON. Leave it empty to run without an input."
+          hint="The input document as JSON. Leave it empty to run with an empty document."
           value={text}
           onChange={setText}
         />

@@ -57,7 +57,7 @@ class DiskShape(BaseModel):
 class RetentionShape(BaseModel):
     """The data retained on the responding node.
 
-    `level` is the disk pressure level of the fullest voter.
+    `level` is the disk pressure level of the fullest voter that is in service.
     """
 
     level: str

@@ -6,6 +6,7 @@ Invariant: an upgrade is only finalized once every voter has reported that it su
 version.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
@@ -26,6 +27,7 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.scheduler.explanations import restart_safety
 from molecule.wire.v1 import commands_pb2 as c
 
 Admission = Callable[[], tuple[DiskPressure, str]]
@@ -126,7 +128,7 @@ class UpgradeActions:
             *self._check_versions(),
             self._check_voters(),
             await self._check_logs(),
-            await self._check_documents(),
+            await self._check_documents(call.within_s),
             self._check_disks(),
             *self._check_certificates(await self._certificates()),
             *[await self._check_processes(call.actor, name) for name in self._environments()],
@@ -191,11 +193,20 @@ class UpgradeActions:
             return Check("log", False, message, "wait until they have caught up, then check again")
         return Check("log", True, "all voters have an up-to-date log")
 
-    async def _check_documents(self) -> Check:
+    async def _check_documents(self, within_s: float) -> Check:
         holdings = await self._replica_locator.query()
-        endangered = {name: holdings.count_at_risk_without(name) for name in holdings.voters}
+        # During a load, some document is always being replicated, so one report proves nothing.
+        async with asyncio.TaskGroup() as group:
+            polls = {
+                name: group.create_task(
+                    self._replica_locator.count_at_risk_without(name, within_s=within_s)
+                )
+                for name in holdings.voters
+                if len(holdings.voters) > 1 and holdings.count_at_risk_without(name)
+            }
+        endangered = {name: poll.result()[1] for name, poll in polls.items()}
         worst = max(endangered, key=lambda name: endangered[name], default="")
-        if len(holdings.voters) > 1 and worst and endangered[worst]:
+        if worst and endangered[worst]:
             message = (
                 f"without {worst}, {endangered[worst]} documents are stored on less than a "
                 "majority of voters"
@@ -212,6 +223,8 @@ class UpgradeActions:
 
     def _check_disks(self) -> Check:
         level, node = self._admission()
+        if full := restart_safety.full_voters(self._state()):
+            level, node = max(level, DiskPressure.NO_DOCUMENTS), full[0]
         if level is DiskPressure.ROOMY:
             return Check("disk", True, "all voters have enough free disk space")
         message = f"the disk of {node} is nearly full ({level.name.lower()})"
@@ -280,7 +293,10 @@ class UpgradeActions:
     @handles_action(FINALIZE_UPGRADE)
     async def _handle_finalize(self, call: ActionCall[ReasonArguments]) -> View:
         """Enable the features of the new version. This cannot be undone."""
-        waiting = self._blocking_nodes(RULES_VERSION)
+        # This node may itself be one that has yet to be upgraded.
+        nodes = (node for node in self._state().nodes.values() if node.is_up or node.voter)
+        newest = max([RULES_VERSION, *(feature_gates.rules_of(node.software) for node in nodes)])
+        waiting = self._blocking_nodes(newest)
         if waiting:
             raise upgrade_guard.needs_finalize_error("activate_rules", waiting)
         command = c.FinalizeUpgrade(

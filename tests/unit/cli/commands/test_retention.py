@@ -36,3 +36,9 @@ def test_a_variable_that_was_not_set_purges_nothing(
 
     assert (result.code, result.stderr.splitlines()[0]) == (2, f"error: {option} is empty")
     assert service.calls == []
+
+
+def test_the_first_line_names_a_full_voter_that_the_level_disregards() -> None:
+    disks = [{"node": "n1", "used_percent": 3}, {"node": "n3", "used_percent": 99}]
+    line = retention.headline({"level": "roomy", "fullest_node": "n1", "disks": disks})
+    assert line == "fullest disk: n3 (99% used); the cluster's disk pressure level: roomy"

@@ -68,3 +68,14 @@ def test_finalize_asks_first_for_there_is_no_way_back(
     result = shell.run("upgrade", "finalize", "--reason", "a quiet week", *(["--yes"] * sure))
     assert bool(shell.nodes.requests) is sure
     assert ("add --yes" in result.stderr) is not sure
+
+
+@pytest.mark.parametrize(("newest", "code"), [(8, 0), (9, 1)])
+def test_finalize_fails_if_an_old_node_calls_its_own_version_final(
+    shell: Shell, service: FakeGatewayService, newest: int, code: int
+) -> None:
+    old = {"id": "n1", "rules": 8, "up": True, "voter": True}
+    service.resources["upgrade_status/"] = {"nodes": [old, old | {"id": "n2", "rules": newest}]}
+    service.resources["upgrade_finalize/"] = {"rules": 8, "repeated": True}
+    result = shell.run("upgrade", "finalize", "--yes")
+    assert (result.code, "previous version: n1" in result.stderr) == (code, bool(code))

@@ -1,6 +1,7 @@
 """What a node says of an upgrade, and how one is made final."""
 
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
@@ -10,6 +11,9 @@ from molecule.cluster.state.records.restore import Backup
 from molecule.model.errors import Conflict, InvalidProcess, NeedsFinalize
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import CertificateExpiry
+from molecule.node.documents import replica_locator
+from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
+from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.gateway_fixture import GatewayFixture
 
@@ -134,3 +138,27 @@ async def test_a_backup_counts_while_it_is_new_and_proved(gateway: GatewayFixtur
     assert (await checks(gateway))["backup"] is True
     gateway.node.at_ms += DAY_MS
     assert (await checks(gateway))["backup"] is None, "it is old"
+
+
+async def test_an_old_node_refuses_to_finalize(gateway: GatewayFixture) -> None:
+    await register(gateway, "n1", NEW)
+    await register(gateway, "n2", f"9.0.0+rules.{RULES_VERSION + 1}")
+    with pytest.raises(NeedsFinalize, match="upgrade n1 first"):
+        await gateway.act("upgrade_finalize", "")
+
+
+@pytest.mark.parametrize("is_replicating", [True, False])
+async def test_only_a_document_that_stays_behind_fails_the_preflight(
+    gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch, *, is_replicating: bool
+) -> None:
+    digests = count(step=int(is_replicating))
+
+    async def query(*_: object, **__: object) -> ReplicaReport:
+        missing = dict.fromkeys(("n1", "n2"), MissingDocuments(0, frozenset(), 1))
+        missing["n3"] = MissingDocuments(1, frozenset({str(next(digests))}), 1)
+        return ReplicaReport(tuple(missing), 9, missing)
+
+    monkeypatch.setattr(ReplicaLocator, "query", query)
+    if not is_replicating:
+        monkeypatch.setattr(replica_locator, "_POLL_DURATION_S", 0.01)
+    assert (await checks(gateway))["documents"] is is_replicating
