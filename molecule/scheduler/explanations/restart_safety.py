@@ -29,8 +29,10 @@ def failure_tolerance(state: ClusterState, voters: Sequence[str]) -> tuple[int, 
         healthy = len(voters) - len(down) - len(unhealthy)
         return (
             max(0, healthy - needed),
-            f"{'; '.join(unhealthy)}; {healthy} of {len(voters)} voters are healthy "
-            f"and {needed} are needed",
+            (
+                f"{'; '.join(unhealthy)}; {healthy} of {len(voters)} voters are healthy "
+                f"and {needed} are needed"
+            ),
         )
     if down:
         lost = f"{_join_names(down)} {'is' if len(down) == 1 else 'are'} down"

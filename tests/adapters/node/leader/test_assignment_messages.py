@@ -23,6 +23,7 @@ async def message(node: OneNode, name: str = "e1") -> w.RunExecution:
 async def test_first_delivery_carries_the_input_and_where_to_run_it(node: OneNode) -> None:
     token = await node.start("e1")
     assert await message(node) == w.RunExecution(
+        waits_for_targets=True,
         execution="e1",
         token=token,
         attempt=1,
