@@ -267,6 +267,16 @@ _COMMANDS: Final = (
         _CLUSTER,
     ),
     (
+        "repair",
+        "molecule.cli.repair.command:repair",
+        (
+            "Deliver what failed executions and dead letters still owe.\n\n"
+            "Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a "
+            "person must decide about a failure."
+        ),
+        _CLUSTER,
+    ),
+    (
         "trace",
         "molecule.cli.diagnostics.trace:trace",
         (

@@ -355,6 +355,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "discard_letter": define(
         wire.DiscardLetter, dead_letter_commands.discard_letter, Sender.MEMBER
     ),
+    "close_failure": define(
+        wire.CloseFailure, dead_letter_commands.close_failure, Sender.MEMBER, since=10
+    ),
     "decide_approval": define(wire.DecideApproval, signal_commands.decide_approval, Sender.MEMBER),
     "dispatch_execution": define(
         wire.DispatchExecution, start_execution_commands.dispatch_execution, _dispatch_senders

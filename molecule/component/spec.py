@@ -389,6 +389,10 @@ class Spec:
     """Other words that find the component in the console, in addition to its connector's."""
     changes_state: bool = False
     """True for the built-in steps that change the execution's variables or caches."""
+    divisible: bool = False
+    """True if a list step puts out the same rows when it gets its list in several parts."""
+    reads_current: bool = False
+    """True if a read returns the present state of its records, unlike a read of an old file."""
 
     def __post_init__(self) -> None:
         """Keep `returns` and its former name equal, and clear the effect of an operation."""

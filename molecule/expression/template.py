@@ -75,6 +75,11 @@ class Template:
     fixed: bool
     """True if the template has no expressions, so its value is the same for every document."""
 
+    def includes(self, expression: str) -> bool:
+        """Return whether the template is a string, one of whose parts is this very expression."""
+        parts = self.shape.parts if isinstance(self.shape, StringTemplate) else ()
+        return any(not isinstance(one, str) and one.source.strip() == expression for one in parts)
+
     def value(self, document: Document, names: Names) -> Any:
         """Return the literal with all its expressions interpolated."""
         return self.shape if self.fixed else _render(self.shape, document, names)

@@ -48,3 +48,22 @@ This string is stored and parsed, so it must not change.
 
 TAKES_BACK: Final = COMPENSATION_PREFIX
 """The name of `COMPENSATION_PREFIX` in release 0.2.0, kept for compatibility."""
+
+
+class WriteKind(StrEnum):
+    """What an operation does to the data that its target already has."""
+
+    APPEND = "append"
+    """It adds a record, so the order of its requests does not matter."""
+    SEND = "send"
+    """It passes a message on. The order matters if the process has a concurrency key."""
+    OVERWRITE = "overwrite"
+    """It sets the values of the records that its document names."""
+    DELETE = "delete"
+    """It removes the records that its document names."""
+    CLEAR = "clear"
+    """It removes everything that the later steps on its connection then add."""
+    REPLACE = "replace"
+    """It makes its target equal to its whole list."""
+    UNKNOWN = "unknown"
+    """It may do any of these."""

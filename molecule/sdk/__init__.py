@@ -38,6 +38,7 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.component.writes import Writes, WrittenRecord
 from molecule.connectors.support.brokers import (
     ADDRESS,
     CONTENT,
@@ -70,7 +71,7 @@ from molecule.expression.expression import (
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template, format_scalar
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.encoding.lossless_json import dumps as to_json
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, MoleculeError, StaleToken, StepError
@@ -165,6 +166,9 @@ __all__ = [
     "Trigger",
     "TriggerContext",
     "TriggerSubmission",
+    "WriteKind",
+    "Writes",
+    "WrittenRecord",
     "broken",
     "connector",
     "data_error",

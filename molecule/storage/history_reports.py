@@ -94,6 +94,9 @@ class Successor(NamedTuple):
     input_size_bytes: int
     idempotency_key: str
     ended_at_ms: int
+    serial: int = 0
+    repair_of: str = ""
+    is_resumed: bool = False
 
 
 class Successors(NamedTuple):
@@ -121,6 +124,9 @@ def _successors(bodies: Iterable[bytes]) -> Iterator[Successor]:
                 view.get("input_size_bytes", 0),
                 view.get("idempotency_key", ""),
                 view.get("ended_at_ms") or view["changed_at_ms"],
+                view.get("serial", 0),
+                view.get("repair_of", ""),
+                bool(view.get("resumed_at")),
             )
 
 

@@ -11,6 +11,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
+from molecule.component.writes import SENDS
 from molecule.connectors.sql.batches.tables import converted_values
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
@@ -114,11 +115,13 @@ _SPEC = Spec(
 @operation("target.tell", _SPEC)
 class Tell(SendOperation):
     effect = Effect.ONCE
+    writes = SENDS
 
 
 @operation("target.put", _SPEC)
 class Put(SendOperation):
     effect = Effect.IDEMPOTENT
+    writes = SENDS
 
 
 @operation(
@@ -223,6 +226,7 @@ class Upsert(SendOperation):
     """Writes several documents with one request, and refuses those with a field `refused`."""
 
     effect = Effect.IDEMPOTENT
+    writes = SENDS
     writes_batches = True
 
     def prepare_rows(self, rows, context):
@@ -252,6 +256,7 @@ class Upsert(SendOperation):
 @operation("target.insert", _SPEC)
 class Insert(Upsert):
     effect = Effect.ONCE
+    writes = SENDS
 
 
 @trigger("target.never", Spec(summary="Causes nothing.", fields={}))

@@ -7,6 +7,7 @@ import time
 
 import structlog
 
+from tests.generated.operator.histories import QUESTIONS
 from tests.generated.seeds import KINDS, failure_of
 
 
@@ -31,6 +32,8 @@ def main():
         f"{options.count - len(failed)} of {options.count} agree "
         f"({time.process_time():.0f} s of CPU); failing seeds: {failed[:50]}\n"
     )
+    if QUESTIONS:
+        sys.stdout.write(f"a person was asked in {QUESTIONS.total()}: {dict(+QUESTIONS)}\n")
     return bool(failed)
 
 

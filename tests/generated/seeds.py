@@ -3,8 +3,9 @@
 import asyncio
 
 from tests.generated import cases, comparison, load_histories, shrinking, unmodelled
+from tests.generated.operator import histories, plans
 
-KINDS = ("processes", "unmodelled", "histories")
+KINDS = ("processes", "unmodelled", "histories", "operator")
 
 
 def failure_of(kind, seed, without=()):
@@ -13,6 +14,10 @@ def failure_of(kind, seed, without=()):
         plan = load_histories.generate(seed)
         problem = asyncio.run(load_histories.check(plan))
         return problem and (lambda: asyncio.run(load_histories.report(plan, problem)))
+    if kind == "operator":
+        plan = plans.generate(seed)
+        problem = asyncio.run(histories.check(plan))
+        return problem and (lambda: asyncio.run(histories.report(plan, problem)))
     generate = cases.generate if kind == "processes" else unmodelled.generate_unmodelled
     case = generate(seed, without)
     difference = comparison.check(case)

@@ -11,8 +11,6 @@ from hypothesis import strategies as st
 
 from molecule.definition.process.model import MaxFailed, OnError, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
-from molecule.engine.control import start_at_step
-from molecule.engine.control.start_at_step import RedriveRequest
 from molecule.engine.protocol.instructions import FailedDocument, Finish
 from molecule.engine.state.document_lists import lineage
 from molecule.model.effect import ErrorClass
@@ -20,6 +18,7 @@ from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crashed, Execution, a_process, at_points, documents
+from tests.fakes.repair_plans import RedriveRequest, check_redrive
 from tests.fakes.target import Target
 from tests.properties.process_strategies import Numbering, Step, trees, written
 
@@ -184,7 +183,7 @@ def may_go_on(process: RunnableProcess, letter: FailedDocument) -> bool:
         may_repeat=False,
     )
     try:
-        start_at_step.check_redrive(process.definition, asked)
+        check_redrive(process.definition, asked)
     except (Conflict, InvalidInput):
         return False
     return True

@@ -77,6 +77,7 @@ class SubmissionTarget(NamedTuple):
     unverified: UnverifiedRequest | None = None
     """The request from which a site verifies `hmac` or `basic`."""
     routes_tag: str = ""
+    may_overwrite: bool = False
 
 
 class SubmissionOutcome(NamedTuple):
@@ -223,6 +224,7 @@ async def submit(
             process=target.process,
             version=target.version,
             retry_of=target.retry_of,
+            may_overwrite=target.may_overwrite,
             listener=target.listener,
             admitted=target.admitted,
             unverified=target.unverified,

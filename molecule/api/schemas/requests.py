@@ -162,9 +162,16 @@ class ReleaseBody(Body):
     reason: str = ""
 
 
+Overwrite = Annotated[
+    bool | None,
+    Field(description="If true, allow old or partial data to replace what a target holds."),
+]
+
+
 class RetryBody(Body):
     """A request to retry a finished execution."""
 
+    overwrite: Overwrite = None
     version: VersionText | None = Field(
         None, description=("Content hash of the process version. Defaults to the active version.")
     )
@@ -244,7 +251,7 @@ class MaintenanceBody(Body):
 class BulkBody(Body):
     """A request to apply an action to all executions or dead letters that match a filter."""
 
-    action: Literal["cancel", "retry", "resolve", "release", "fail", "redrive", "discard"]
+    action: Literal["cancel", "retry", "resolve", "release", "fail", "redrive", "discard", "repair"]
     filter: dict[str, str] = Field(
         description=(
             "Selects the items. Keys: process, environment, state, step, error, error_code, key, "
@@ -267,8 +274,8 @@ class BulkBody(Body):
     options: dict[str, Any] = Field(
         default_factory=dict,
         description=(
-            "Options of the action: `answer` for resolve, `version` for retry and "
-            "redrive, and `from` for redrive."
+            "Options of the action: `answer` for resolve, and `from` for redrive. Retry, redrive "
+            "and repair take `version`, `repeat`, `overwrite` and `skip`, and repair `dismiss`."
         ),
     )
     id: str = Field(
@@ -414,6 +421,7 @@ class RedriveBody(Body):
     repeat: bool = Field(
         False, description=("If true, allow `once` effects to run a second time for this document.")
     )
+    overwrite: Overwrite = None
     reason: str = ""
     show: bool | None = Field(None, description=_SHOW_DOCUMENTS)
     plan: bool = Field(

@@ -20,7 +20,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
 from molecule.cli.client.polling import pause
 from molecule.client import routes
-from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX
+from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX, REPAIR
 
 if TYPE_CHECKING:
     from molecule.model.responses.bulk_actions import BulkShape
@@ -142,12 +142,18 @@ def run_bulk_action(
         elif total != bulk_options.max and planned.get("matching", 0) > planned["items"]:
             output.print_status("more items match: repeat the command when this action has ended")
     output.show(progress, form=shared.output)
+    if progress["refused"]:
+        output.print_status(f"for the reasons, see: molecule bulk items {progress['id']}")
     return ExitCode.FAILED if progress["refused"] else ExitCode.DONE
 
 
 def _total(action: str, planned: "BulkShape", options: BulkOptions) -> int | None:
     """Return how many items the command handles, or None for more than the plan has counted."""
-    if action not in DEAD_LETTER_ACTIONS or not options.wait or planned["items"] < ITEMS_MAX:
+    if (
+        action not in (*DEAD_LETTER_ACTIONS, REPAIR)
+        or not options.wait
+        or planned["items"] < ITEMS_MAX
+    ):
         return planned["items"]
     if planned.get("is_partial"):
         return options.max or None

@@ -84,6 +84,9 @@ RunEnvironment = Annotated[
     str,
     Parameter(help="Environment to run in. Required if the process is deployed to more than one."),
 ]
+Overwrite = Annotated[
+    bool, Parameter(help="Allow old or partial data to replace what a target holds.")
+]
 RunVersion = Annotated[
     str, Parameter(help="Content hash of the process version to run. Default: the active version.")
 ]
@@ -100,6 +103,11 @@ ExpiredOk = Annotated[
 
 SHARED = CommonOptions()
 PAGE = PageOptions()
+
+
+def consent(**flags: bool) -> dict[str, bool]:
+    """Return the flags that are set. A node of an earlier release rejects unknown fields."""
+    return {name: True for name, is_set in flags.items() if is_set}
 
 
 def non_empty(**parameters: str | None) -> dict[str, str]:

@@ -17,7 +17,15 @@ from molecule.cli.client import input_documents, output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.bulk_actions import DEFAULT_BULK_OPTIONS, BulkOptions
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.cli.client.options import SHARED, CommonOptions, RunVersion, confirm, non_empty
+from molecule.cli.client.options import (
+    SHARED,
+    CommonOptions,
+    Overwrite,
+    RunVersion,
+    confirm,
+    consent,
+    non_empty,
+)
 from molecule.cli.commands.deadletter import ALL, DeadLetterFilter, app
 from molecule.client import routes
 from molecule.client.routes import Route
@@ -94,6 +102,7 @@ def redrive(
     repeat: Annotated[
         bool, Parameter(help="Allow `once` effects, which normally never repeat, to happen again.")
     ] = False,
+    overwrite: Overwrite = False,
     reason: Annotated[
         str, Parameter(help="Reason for the redrive, stored with the dead letter.")
     ] = "",
@@ -108,8 +117,7 @@ def redrive(
     body: dict[str, Any] = non_empty(version=version, reason=reason)
     if from_:
         body["from"] = from_
-    if repeat:
-        body["repeat"] = True
+    body |= consent(repeat=repeat, overwrite=overwrite)
     if document is not None or file is not None:
         if not dead_letter:
             raise Failure(

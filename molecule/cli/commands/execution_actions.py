@@ -1,20 +1,21 @@
 """The `molecule execution` operator actions: cancel, resolve, release, fail, retry, resume."""
 
-import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.client import bulk_actions, input_documents, output
+from molecule.cli.client import bulk_actions, input_documents
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
     SHARED,
     CommonOptions,
+    Overwrite,
     RunVersion,
     confirm,
+    consent,
     idempotency_key,
     non_empty,
 )
@@ -23,9 +24,6 @@ from molecule.cli.doubts import export
 from molecule.client import routes
 from molecule.client.routes import Route
 from molecule.model.errors import Conflict
-
-if TYPE_CHECKING:
-    from molecule.model.responses.executions import Repeats
 
 Id = Annotated[
     str, Parameter(help="Execution ID. Omit it to act on all executions that match the filters.")
@@ -201,6 +199,7 @@ def retry(
         str, Parameter(help="Reason, recorded in the audit log and with a bulk action.")
     ] = "",
     edit: InputEdit = NO_EDIT,
+    overwrite: Overwrite = False,
     which: bulk_actions.ExecutionFilter = bulk_actions.NO_FILTER,
     how: bulk_actions.BulkOptions = bulk_actions.DEFAULT_BULK_OPTIONS,
     shared: CommonOptions = SHARED,
@@ -208,76 +207,39 @@ def retry(
     """Resubmit the input of a finished execution as a new execution.
 
     If that would repeat a `once` effect of a failed execution, the new one continues at the failed
-    step instead. With --yes or --key, every step runs again.
+    step instead. Only --repeat sends such a request again.
 
     With filters instead of an ID, the matching failed executions are retried. An edited input gets
     new effect keys, so that no target ignores it as a duplicate.
     """
-    if edit != NO_EDIT:
+    options: dict[str, Any] = {**non_empty(version=version), **consent(overwrite=overwrite)}
+    if edit == InputEdit(repeat=True) and not execution:
+        options["repeat"] = True
+    elif edit != NO_EDIT:
         if bulk_actions.is_bulk(execution, which, "retry") or key is not None:
             raise Failure(
                 "an edited input cannot be combined with filters or --key",
                 hint="name one execution; repeating the command returns the same new execution",
                 code=ExitCode.WRONG_USAGE,
             )
-        body = {**edit.body(), **non_empty(version=version, reason=reason), "plan": how.plan}
+        body = {**edit.body(), **options, **non_empty(reason=reason), "plan": how.plan}
         return _send_action(execution, routes.RETRY_EDITED, body, shared)
     if bulk_actions.is_bulk(execution, which, "retry"):
-        options = non_empty(version=version)
         return bulk_actions.run_bulk_action(
             "retry", which.filter(), how, shared, reason=reason, options=options
         )
     call = routes.RETRY_EXECUTION.request(
         f"retry {execution}",
         execution,
-        body=non_empty(version=version),
+        body=options,
         key=idempotency_key(key),
         is_key_generated=key is None,
     )
-    repeats = _read_repeats(execution, shared)
-    # A resume has its own idempotency key, so it could not honour `--key`.
-    if repeats and repeats.get("should_resume") and not how.yes and key is None:
-        _require_resumable(repeats, version, shared)
-        return resume(execution, version=version, plan=how.plan, reason=reason, shared=shared)
-    _warn_of_repeats(repeats, assume_yes=how.yes or how.plan)
     if how.plan:
         shared.request_and_print(routes.GET_REPEATS.request(f"check {execution}", execution))
     else:
         replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE
-
-
-def _read_repeats(execution: str, shared: CommonOptions) -> "Repeats | None":
-    try:
-        return shared.request(routes.GET_REPEATS.request(f"check {execution}", execution))
-    except Failure:
-        return None  # The retry itself reports what is wrong, and does not need this permission.
-
-
-def _require_resumable(repeats: "Repeats", version: str, shared: CommonOptions) -> None:
-    execution, steps = repeats["execution"], ", ".join(repeats["steps"])
-    body = {**non_empty(version=version), "plan": True}
-    call = routes.RESUME_EXECUTION.request(f"check {execution}", execution, body=body)
-    plan = shared.request(call)
-    if plan["refused"]:
-        raise Failure(
-            f"a retry of {execution} would repeat {steps}, which may already have had an effect",
-            why=f"it cannot continue at its failed step: {plan['refused']}",
-            hint=f"to run every step again: molecule execution retry {execution} --yes",
-        )
-    output.print_status(
-        f"continuing at step {plan['step']}, so that no completed request of {steps} is repeated; "
-        "with --yes, a retry runs every step again"
-    )
-
-
-def _warn_of_repeats(repeats: "Repeats | None", *, assume_yes: bool) -> None:
-    if repeats and repeats["steps"] and not repeats["compensated"]:
-        output.print_status(
-            f"warning: the retry repeats {', '.join(repeats['steps'])}, which may already have had "
-            "an effect; `molecule execution resume` repeats no step that succeeded"
-        )
-        confirm("Retry anyway?", assume_yes=assume_yes or not sys.stdin.isatty())
 
 
 @app.command
@@ -286,6 +248,7 @@ def resume(
     *,
     version: RunVersion = "",
     plan: Annotated[bool, Parameter(help="Only report whether and where it can resume.")] = False,
+    overwrite: Overwrite = False,
     reason: Annotated[str, Parameter(help="Reason, recorded in the audit log.")] = "",
     shared: CommonOptions = SHARED,
 ) -> int:
@@ -293,13 +256,17 @@ def resume(
 
     Steps that succeeded are not repeated, and the other documents continue where they were.
     """
-    body = {**non_empty(version=version, reason=reason), "plan": plan}
+    body = {
+        **non_empty(version=version, reason=reason),
+        **consent(overwrite=overwrite),
+        "plan": plan,
+    }
     call = routes.RESUME_EXECUTION.request(f"resume {execution}", execution, body=body)
     try:
         shared.request_and_print(call)
     except Failure as failure:
         if failure.problem == Conflict.code:
-            failure.then = f"to run it from its first step: molecule execution retry {execution}"
+            failure.then = f"to look for another way: molecule repair {execution}"
         raise
     return ExitCode.DONE
 

@@ -6,6 +6,7 @@ Invariant: an execution has the same view while it is live and in history.
 from dataclasses import asdict
 from typing import Any
 
+from molecule.cluster.rules.executions import repairs
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, Intent
@@ -72,6 +73,10 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         view["caught_errors"] = progress.caught_errors
     if progress and progress.resumed_at:
         view["resumed_at"] = progress.resumed_at
+    if state.rules_version >= repairs.RULES:
+        view["serial"] = execution.accepted_serial
+    if progress and progress.repair_of:
+        view["repair_of"], view["skipped"] = progress.repair_of, list(progress.skipped)
     if progress and progress.sent_to:
         view["sent_to"] = [entry._asdict() for entry in progress.sent_to]
     if execution.state is ExecutionState.WAITING or (progress and progress.awaited):

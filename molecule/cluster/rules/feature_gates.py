@@ -49,6 +49,8 @@ FIELDS: Final[dict[str, int]] = {
     "SetCredential.unaffected": 8,
     "DeleteCredential.unaffected": 8,
     "Redrive.unless_superseded": 7,
+    "SubmitExecution.repair": 10,
+    "LetterRef.failed_documents": 10,
     "RegisterNode.installed": 7,
     "RegisterNode.witness": 7,
     "RegisterNode.location": 9,

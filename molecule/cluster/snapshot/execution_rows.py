@@ -74,6 +74,9 @@ def _fill_progress(row: state_pb2.ProgressRow, progress: Progress) -> None:
     row.caught_errors = progress.caught_errors
     row.tally = progress.tally
     row.resumed_at = progress.resumed_at
+    if progress.repair_of:
+        row.repair_of = progress.repair_of
+        row.skipped.extend(progress.skipped)
     row.crashes = progress.crashes
     row.wait_number = progress.wait_number
     row.wait_until_ms = progress.wait_until_ms
@@ -256,6 +259,8 @@ def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
         caught_errors=row.caught_errors,
         tally=row.tally,
         resumed_at=row.resumed_at,
+        repair_of=row.repair_of,
+        skipped=tuple(row.skipped),
         crashes=row.crashes,
         wait_number=row.wait_number,
         wait_until_ms=row.wait_until_ms,

@@ -28,6 +28,7 @@ from molecule.cluster.snapshot import (
     key_table_rows,
     override_rows,
     queue_rows,
+    repair_rows,
     straggler_rows,
 )
 from molecule.cluster.state import replicated_limits, row_codec
@@ -338,6 +339,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "documents": _load_document,
     "losses": failover_rows.restore,
     "key_holds": dead_letter_rows.restore_hold,
+    "repairs": repair_rows.restore,
     "letters": dead_letter_rows.restore,
     "stragglers": straggler_rows.restore,
     "leftovers": straggler_rows.restore_leftovers,
@@ -363,6 +365,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
     """Rebuild the indexes from the tables."""
     failover_rows.sort_reports(state)
     dead_letter_rows.rebuild_indexes(state)
+    repair_rows.restore_order(state)
     override_rows.rebuild_indexes(state)
     queue_rows.rebuild_indexes(state)
     state.subscribers = completion_events.build_index(state)

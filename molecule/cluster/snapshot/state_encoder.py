@@ -25,6 +25,7 @@ from molecule.cluster.snapshot import (
     key_table_rows,
     override_rows,
     queue_rows,
+    repair_rows,
     straggler_rows,
 )
 from molecule.cluster.state import row_codec
@@ -74,6 +75,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("baselines", [row_codec.join_row_key(name) for name in state.baselines]),
         ("collections", [row_codec.join_row_key(name) for name in state.collections]),
         ("letters", list(state.letters)),
+        ("repairs", list(state.repairs)),
         ("credentials", [row_codec.join_row_key(name) for name in state.credentials]),
         ("access", access_rows.keys(state)),
         ("audit_chain", [""] if state.audit.last else []),
@@ -396,6 +398,7 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "forgotten": _encode_forgotten_keys,
     "key_tables": key_table_rows.encode,
     "claims": key_table_rows.encode_claim,
+    "repairs": repair_rows.encode,
     "items": queue_rows.encode,
     "collections": queue_rows.encode_collection,
     "key_sets": key_table_rows.encode_key_set,

@@ -36,6 +36,7 @@ from molecule.cluster.state.records.node_admission import Admission, JoinToken
 from molecule.cluster.state.records.operator_controls import OperatorControls
 from molecule.cluster.state.records.queue_item import ItemKey, ItemQueue, QueueName
 from molecule.cluster.state.records.quota import Usage
+from molecule.cluster.state.records.repair import RepairRecord
 from molecule.cluster.state.records.restore import (
     FIRST_GENERATION,
     NO_BACKUP,
@@ -507,6 +508,8 @@ class ClusterState:
     collections: dict[QueueName, Collection] = field(default_factory=dict)
     collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
     """When each list that a `collect` step is building times out, earliest first."""
+    repairs: OrderedDict[str, RepairRecord] = field(default_factory=OrderedDict)
+    """The repairs of finished executions, least recently changed first."""
     resolved_letters: OrderedDict[LetterId, None] = field(default_factory=OrderedDict)
     """Resolved dead letters, in order of resolution."""
     windows: dict[int, Ids] = field(default_factory=dict)

@@ -239,6 +239,10 @@ class Progress:
     caught_errors: int = 0
     tally: bytes = b""
     """The packed record counts of the last checkpoint; see `model/records/tally.py`."""
+    repair_of: str = field(default="", kw_only=True)
+    """The execution that this one continues, or that left its dead letter."""
+    skipped: tuple[str, ...] = field(default=(), kw_only=True)
+    """The writes that a repair leaves out."""
     resumed_at: str = ""
     """The step at which this execution continues a failed one; empty if it does not."""
     crashes: int = 0

@@ -135,6 +135,7 @@ class BatchOperation(Protocol):
         ...
 
 
+@runtime_checkable
 class JointOperation(Protocol):
     """An operation whose `perform` writes all of `CallContext.joint`, with one outcome for all."""
 

@@ -7,6 +7,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.amqp.connector import Amqp, Route
 from molecule.connectors.support import brokers
 from molecule.connectors.support.forwarded_values import ForwardedValues
@@ -101,6 +102,7 @@ _STRING_PROPERTIES: Final = {
 class AmqpPublish:
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
+    writes = SENDS
     effect = Effect.ONCE
     default_output = "keep"
 

@@ -20,7 +20,16 @@ from molecule.connectors.amqp1._codec import Decoder, Symbol, Timestamp, UByte, 
 from molecule.connectors.amqp1._composites import composite, describe
 from molecule.connectors.amqp1._incoming import DEFAULT_PRIORITY
 from molecule.connectors.amqp1.connector import Amqp1
-from molecule.sdk import CallContext, Document, Field, InvalidConfig, Request, data_error
+from molecule.sdk import (
+    CallContext,
+    Document,
+    Field,
+    InvalidConfig,
+    Request,
+    WriteKind,
+    Writes,
+    data_error,
+)
 from molecule.sdk.messaging import ForwardedValues
 
 _ID_BYTES_MAX: Final = 128
@@ -113,6 +122,7 @@ _PROPERTIES: Final = ("subject", "correlation_id", "reply_to", "group_id")
 class Amqp1Publish:
     """Publishes a message. Its effect is `once`, because brokers do not deduplicate by default."""
 
+    writes = Writes(WriteKind.SEND)
     effect = sdk.Effect.ONCE
     default_output = "keep"
 

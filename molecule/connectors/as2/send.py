@@ -3,6 +3,7 @@
 import re
 from typing import Any, Final
 
+from molecule.component.writes import SENDS
 from molecule.connectors.as2.connector import As2
 from molecule.sdk import (
     CallContext,
@@ -81,6 +82,7 @@ _HEADER_LENGTH_MAX: Final = 255
 class As2Send:
     """Sends at most once, because some AS2 servers process a repeated Message-ID again."""
 
+    writes = SENDS
     effect = Effect.ONCE
     was_idempotent = True
     polls_outcome = True

@@ -9,6 +9,7 @@ from functools import partial
 from itertools import takewhile
 from typing import Any, Final
 
+from molecule.component.writes import APPENDS
 from molecule.connectors.edi import incoming
 from molecule.connectors.edi.ledger import Ledger
 from molecule.connectors.edi.matching import Verdict
@@ -114,6 +115,7 @@ class _Progress:
 class EdiReceive:
     """Reads the bytes or string that a transport received."""
 
+    writes = APPENDS
     effect = Effect.IDEMPOTENT
     default_output = "replace"
 

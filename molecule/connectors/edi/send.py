@@ -5,6 +5,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.writes import SENDS
 from molecule.connectors.edi.characters import check_characters
 from molecule.connectors.edi.ledger import Ledger, fingerprint
 from molecule.connectors.edi.outgoing import Outgoing
@@ -96,6 +97,7 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
 class EdiSend:
     """Records an interchange, and starts its transport once the bytes are checkpointed."""
 
+    writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

@@ -20,6 +20,8 @@ from molecule.sdk import (
     Spec,
     StepContext,
     Template,
+    WriteKind,
+    Writes,
     data_error,
     operation,
 )
@@ -130,6 +132,7 @@ class FhirRead(_ResourceOperation):
 class FhirCreate(_ResourceOperation):
     """Returns the new or existing resource."""
 
+    writes = Writes(WriteKind.APPEND)
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
@@ -173,6 +176,7 @@ class FhirCreate(_ResourceOperation):
 class FhirUpdate(_ResourceOperation):
     """Returns the stored resource."""
 
+    writes = Writes(WriteKind.OVERWRITE)
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

@@ -64,6 +64,7 @@ _ISSUES_MAX: Final = 20
         },
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=(
             f"{ERRORS} permanent (`incomplete_result`): the server reports a partial result. "
             "limit: more than `pages_max` pages, or 64 MiB with `output: into`."

@@ -8,6 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes, named_by
 from molecule.connectors.file.connector import (
     File,
     FileInfo,
@@ -18,7 +19,7 @@ from molecule.connectors.file.connector import (
 from molecule.connectors.file.directories import PinnedFolder, sync_folder
 from molecule.connectors.file.path_style import PathStyle
 from molecule.model.document import Document
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
@@ -33,6 +34,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 class BaseDelete:
     """Base class of the local and remote delete operations. A missing file is a success."""
 
+    writes = Writes(WriteKind.DELETE, records=named_by("path"), consumes=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     paths = PathStyle()

@@ -25,6 +25,7 @@ from molecule.component.file_path_conflicts import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes
 from molecule.connectors.file.connector import (
     File,
     FileInfo,
@@ -42,7 +43,7 @@ from molecule.connectors.file.directories import (
 from molecule.connectors.file.path_style import PathStyle
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 
@@ -77,6 +78,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 class BaseMove:
     """Base class of the local and remote move operations."""
 
+    writes = Writes(WriteKind.OVERWRITE, consumes=True)
     effect = Effect.IDEMPOTENT
     overlap_hazard = "checks and moves a file in separate operations"
     default_output = "keep"

@@ -21,6 +21,7 @@ from molecule.component.file_path_conflicts import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes, named_by
 from molecule.connectors.file import csv_appends, existing_files, leftovers
 from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.directories import (
@@ -36,7 +37,7 @@ from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.records import CHARSETS, FORMATS
 from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
 from molecule.model.document import Document, Stored
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.support.call_timeouts import time_limit
 
@@ -91,6 +92,11 @@ class BaseWrite:
             raise InvalidConfig("if_exists: an Avro file cannot be appended to; use `combine`")
         is_repeatable = self._if_exists == "replace" or self.recognizes_own_writes
         self.checks_same_path = is_repeatable and fails_on_same_path(config)
+        self.writes = Writes(
+            WriteKind.OVERWRITE if is_repeatable else WriteKind.APPEND,
+            records=named_by("path"),
+            is_private=self._path.includes("$execution.id"),
+        )
         if not is_repeatable:
             self.effect = Effect.ONCE
 

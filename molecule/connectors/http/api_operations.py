@@ -10,6 +10,7 @@ from urllib.parse import unquote
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS, Writes
 from molecule.connectors.file.read import PART_BYTES, group_into_parts, store_parts
 from molecule.connectors.http.body_errors import BodyCheck
 from molecule.connectors.http.json_api import JsonApi, Response
@@ -17,7 +18,7 @@ from molecule.connectors.http.response_bodies import parse_body
 from molecule.connectors.support import record_batches
 from molecule.connectors.support.target_errors import no_answer
 from molecule.model.document import Document, Stored
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 from molecule.model.errors import StepError
 
 _SPEC: Final = Spec(
@@ -86,6 +87,7 @@ class Read(ApiStep):
 class Write(ApiStep):
     """Sends one request that changes something."""
 
+    writes = SENDS
     effect = Effect.ONCE
     """Set this to `Effect.IDEMPOTENT` if the request is safe to repeat."""
     default_output = "keep"
@@ -165,6 +167,7 @@ class BatchUpsert(ApiStep):
     has the field `values`.
     """
 
+    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     is_paged = True

@@ -11,6 +11,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS, Writes, named_by
 from molecule.connectors.http import body_errors, request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
@@ -23,15 +24,21 @@ from molecule.connectors.http.response_bodies import (
     parse_body,
     parse_body_async,
 )
+from molecule.expression.template import StringTemplate, Template
 from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.field_types import NO_TYPES, nest
 from molecule.model.shapes import UNKNOWN
 
 _METHODS: Final = ("GET", "HEAD", "OPTIONS", "PUT", "DELETE", "POST", "PATCH")
 _GONE: Final = (404, 410)
+_KINDS: Final = {
+    "PUT": WriteKind.OVERWRITE,
+    "PATCH": WriteKind.OVERWRITE,
+    "DELETE": WriteKind.DELETE,
+}
 _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
 
 
@@ -150,6 +157,7 @@ class HttpRequest:
         self.effect = (
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )
+        self.writes = _declared_writes(self._method, config.optional_template("path"))
         self.default_output = "replace" if self._method in SAFE_METHODS else "keep"
         if self._method in SAFE_METHODS and self._body is not None:
             raise InvalidConfig(f"body: not allowed with {self._method}")
@@ -237,3 +245,12 @@ def _read_statuses(listed: Any) -> frozenset[int]:
     if not all(isinstance(status, int) and status in range(200, 600) for status in statuses):
         raise InvalidConfig("accept_status: must list HTTP statuses, such as [404, 409]")
     return frozenset(statuses)
+
+
+def _declared_writes(method: str, path: Template | None) -> Writes:
+    if method not in _KINDS:
+        return SENDS
+    # A path that does not end with a value may be a collection, whose key is in the body.
+    parts = path.shape.parts if path and isinstance(path.shape, StringTemplate) else ("",)
+    is_whole = method != "PATCH" and not isinstance(parts[-1], str)
+    return Writes(_KINDS[method], records=named_by("path", is_whole=is_whole))

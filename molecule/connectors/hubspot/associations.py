@@ -15,6 +15,8 @@ from molecule.sdk import (
     Request,
     Spec,
     StepContext,
+    WriteKind,
+    Writes,
     operation,
     record_batches,
 )
@@ -69,6 +71,7 @@ _EXAMPLE_ENTRY: Final = {
 class HubSpotAssociate:
     """Creates associations with version 4 of the API."""
 
+    writes = Writes(WriteKind.APPEND)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

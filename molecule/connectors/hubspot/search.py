@@ -73,6 +73,7 @@ _OPERANDS: Final = {
         },
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=f"{ERRORS} data: invalid filter. limit: more than `records_max` records.",
         across_failover="The search continues after the last checkpointed page.",
         example=Example(

@@ -21,6 +21,8 @@ from molecule.sdk import (
     Request,
     Spec,
     StepContext,
+    WriteKind,
+    Writes,
     data_error,
     operation,
     record_batches,
@@ -63,6 +65,7 @@ _EXAMPLE_ENTRY: Final = {
 class HubSpotUpsert:
     """The result is HubSpot's `{id, new, properties}` for each written record, in any order."""
 
+    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

@@ -7,6 +7,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.kafka.connector import Kafka
 from molecule.connectors.kafka.keys import KEY_FIELDS, key_settings
 from molecule.connectors.kafka.producer import Message
@@ -98,6 +99,7 @@ from molecule.model.field_types import NO_TYPES
 class KafkaPublish:
     """Publishes a message and outputs its topic, partition and offset."""
 
+    writes = SENDS
     effect = Effect.ONCE
     default_output = "keep"
 

@@ -12,6 +12,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import APPENDS
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
@@ -114,6 +115,7 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
 class MailSend:
     """Sends an email. Its result is `{id}`, the message ID, if `output` requests it."""
 
+    writes = APPENDS
     effect = Effect.ONCE
     default_output = "keep"
 

@@ -8,6 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.mllp.acknowledgements import (
     CONTROL_ID,
     RequestedReplies,
@@ -103,6 +104,7 @@ _REFUSED: Final = frozenset({"AE", "AR", "CE", "CR"})
 class MllpSend:
     """Returns the acknowledgement as an HL7 message, which may also be a query's response."""
 
+    writes = SENDS
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

@@ -7,6 +7,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.mqtt.connector import Mqtt, OutgoingMessage
 from molecule.connectors.support import brokers
 from molecule.connectors.support.forwarded_values import ForwardedValues, header_pairs
@@ -75,6 +76,7 @@ _TOPIC_BYTES_MAX: Final = 65_535
 class MqttPublish:
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
+    writes = SENDS
     effect = Effect.ONCE
     default_output = "keep"
 

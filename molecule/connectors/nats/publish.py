@@ -10,6 +10,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.nats.connector import Nats
 from molecule.connectors.support.brokers import CONTENT, Content
 from molecule.expression.expression import data_error
@@ -70,6 +71,7 @@ _ID: Final = "Nats-Msg-Id"
 class NatsPublish:
     """Publishes a message and outputs its stream and sequence number."""
 
+    writes = SENDS
     effect = Effect.ONCE
     default_output = "keep"
 

@@ -8,6 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.http.messages import sanitize_path
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
@@ -128,6 +129,7 @@ class ODataFunction(_Call):
 class ODataAction(_Call):
     """Calls an action with POST."""
 
+    writes = SENDS
     effect = Effect.ONCE
     default_output = "keep"
 

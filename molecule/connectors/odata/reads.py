@@ -73,6 +73,7 @@ from molecule.model.errors import InvalidConfig, StepError
         effect=None,
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=(
             f"{ERRORS} limit: more than `pages_max` pages, or 64 MB with `output: into`. "
             "permanent: the next page is "
@@ -184,6 +185,7 @@ class ODataQuery:
         effect=None,
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=ERRORS,
         across_failover=READ_FAILOVER,
         example=Example(

@@ -10,6 +10,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import APPENDS, Writes
 from molecule.connectors.http.error_responses import check_not_web_page
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
@@ -25,7 +26,7 @@ from molecule.connectors.odata.responses import Response, read_result, write_res
 from molecule.connectors.odata.values import Types, has_long_number, quote_numbers, to_wire
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -147,6 +148,7 @@ class _EntityWrite:
 class ODataCreate(_EntityWrite):
     """Creates an entity and returns it."""
 
+    writes = APPENDS
     effect = Effect.ONCE
     _verb = "create"
 
@@ -184,6 +186,7 @@ class ODataCreate(_EntityWrite):
 class ODataUpdate(_EntityWrite):
     """Updates an entity with PATCH, or MERGE in OData v2."""
 
+    writes = Writes(WriteKind.OVERWRITE)
     effect = Effect.IDEMPOTENT
     _verb = "update"
 
@@ -227,6 +230,7 @@ class ODataUpdate(_EntityWrite):
 class ODataUpsert(_EntityWrite):
     """Updates and then creates, because few services implement OData's own upsert."""
 
+    writes = Writes(WriteKind.OVERWRITE)
     effect = Effect.IDEMPOTENT
     _verb = "upsert"
 
@@ -286,6 +290,7 @@ class ODataUpsert(_EntityWrite):
 class ODataDelete:
     """Deletes an entity."""
 
+    writes = Writes(WriteKind.DELETE)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

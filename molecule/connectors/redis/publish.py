@@ -10,6 +10,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.connectors.redis.connector import Redis
 from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
 from molecule.connectors.support.forwarded_values import ForwardedValues
@@ -104,6 +105,7 @@ _ADD_ONCE: Final = """
 class RedisPublish:
     """Publishes a message and outputs the stream and entry ID, or the subscriber count."""
 
+    writes = SENDS
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

@@ -53,6 +53,7 @@ INCLUDE_DELETED: Final = Field.boolean(
         effect=None,
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=f"{ERRORS} data: invalid parameter. limit: more than `records_max` records.",
         across_failover="The query continues after the last checkpointed page.",
         example=Example(

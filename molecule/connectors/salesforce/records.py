@@ -7,6 +7,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import APPENDS, Writes
 from molecule.connectors.http.json_api import Response, unexpected_response
 from molecule.connectors.salesforce import soql
 from molecule.connectors.salesforce.connector import ERRORS, Salesforce, describe_errors
@@ -14,7 +15,7 @@ from molecule.connectors.support import record_batches
 from molecule.connectors.support.record_batches import RecordReader
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import StepError
 
 OBJECT: Final = Field.text("API name of the object, such as `Account` or `Invoice__c`.")
@@ -152,6 +153,7 @@ class _CollectionWrite:
 class SalesforceUpsert(_CollectionWrite):
     """Upserts records."""
 
+    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     _action = "upsert"
 
     def __init__(self, config: Config) -> None:
@@ -177,6 +179,7 @@ class SalesforceUpsert(_CollectionWrite):
 class SalesforceCreate(_CollectionWrite):
     """Creates records with a single request."""
 
+    writes = APPENDS
     effect = Effect.ONCE
     _action = "create"
     _method = "POST"
@@ -195,6 +198,7 @@ class SalesforceCreate(_CollectionWrite):
 class SalesforceUpdate(_CollectionWrite):
     """Updates records."""
 
+    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     _action = "update"
 
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:
@@ -214,6 +218,7 @@ class SalesforceUpdate(_CollectionWrite):
 class SalesforceDelete(_CollectionWrite):
     """Moves records to the recycle bin."""
 
+    writes = Writes(WriteKind.DELETE, by_row=True)
     _action = "delete"
 
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:

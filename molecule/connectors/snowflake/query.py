@@ -25,6 +25,7 @@ _SUMMARY_LENGTH: Final = 120
         },
         connection=True,
         reads_outside=True,
+        reads_current=True,
         sends_many=True,
         errors=(
             "data: a parameter has no value, or cannot be converted. permanent: the statement or "

@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.imported_api import Api, ApiOperation
+from molecule.component.writes import SENDS
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import client_status_error
 from molecule.connectors.http.messages import sanitize_path
@@ -47,6 +48,7 @@ class SoapCall:
         self._body = config.optional_template("body") if "body" in config else None
         self._headers = config.optional_template("soap_headers")
         self._is_full = config.text("response") == "full"
+        self.writes = SENDS
         self.effect = operation.effect
         self.default_output = "replace" if self._operation.response.body else "keep"
 

@@ -4,7 +4,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql import time_rules
+from molecule.connectors.sql import declared_writes, time_rules
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
@@ -13,7 +13,7 @@ from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.model.document import Document
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 from molecule.model.encoding.row_batches import Rows
 
 
@@ -65,6 +65,9 @@ class SqlDelete:
         # A key must find the row that a write with `rounding: allow` has stored for it.
         self._target = TargetTable(check_table_name(config.text("table")), rounding="allow")
         self._source = RowSource(config)
+        self.writes = declared_writes.of_table(
+            WriteKind.DELETE, self._target.name, self._source.match
+        )
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once, deletes=True)
 

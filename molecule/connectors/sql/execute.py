@@ -4,7 +4,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql import time_rules
+from molecule.component.writes import UNDECLARED
+from molecule.connectors.sql import declared_writes, time_rules
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
 from molecule.connectors.sql.connector import Sql
@@ -26,6 +27,10 @@ from molecule.model.encoding.row_batches import Rows
             "statement": Field.text("SQL statement with `:name` placeholders."),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
+            "detect_refresh": Field.boolean(
+                "Treat a `DELETE` or `TRUNCATE` and a later insert into the same table as a full "
+                "refresh, which a retry repeats. Prefer `write_kind: clear`."
+            ),
             **time_rules.FIELDS,
         },
         effect=None,
@@ -71,6 +76,10 @@ class SqlExecute:
         self._action = writing.BatchAction(
             TargetTable(), self._exactly_once, statement=self._statement
         )
+        self.writes = UNDECLARED
+        if config.boolean("detect_refresh"):
+            statement = config.text("statement")
+            self.writes = declared_writes.inferred(statement, exactly_once=self._exactly_once)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:

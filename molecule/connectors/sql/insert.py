@@ -8,7 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.sql import stored_results, time_rules
+from molecule.connectors.sql import declared_writes, stored_results, time_rules
 from molecule.connectors.sql.batches import effect_ledger, target_table, writing
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
@@ -20,7 +20,7 @@ from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import described_row
 from molecule.model.document import Document
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
@@ -92,6 +92,7 @@ class SqlInsert:
         )
         self._source = RowSource(config, has_match=False)
         self.mapped_fields = self._source.mapped_fields
+        self.writes = declared_writes.of_table(WriteKind.APPEND, self._target.name)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE

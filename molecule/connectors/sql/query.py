@@ -46,6 +46,7 @@ _LOOKUP_S_MAX: Final = 1.0
         effect=None,
         connection=True,
         reads_outside=True,
+        reads_current=True,
         errors=(
             "transient.definite: lock timeout, pool exhausted, or timeout. data: not "
             "exactly one row with `rows: one`. limit: more than `rows_max` rows. "

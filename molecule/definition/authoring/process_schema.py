@@ -14,7 +14,11 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
 from molecule.definition.process import language_versions, parser
 from molecule.definition.process import options as process_options
-from molecule.definition.process.common_step_fields import INTENTS_PER_COMMIT_MAX, OPERATION_FIELDS
+from molecule.definition.process.common_step_fields import (
+    INTENTS_PER_COMMIT_MAX,
+    OPERATION_FIELDS,
+    WRITE_KINDS,
+)
 from molecule.definition.process.model import OnError, WhenEmpty
 from molecule.model.effect import Effect
 from molecule.model.naming.credential_references import REFERENCE_PATTERN
@@ -110,6 +114,10 @@ _COMMON: Final[dict[str, Schema]] = {
         "minimum": 1,
         "maximum": INTENTS_PER_COMMIT_MAX,
         "description": "How many `once` requests may share a commit. A crash leaves all in doubt.",
+    },
+    "write_kind": {
+        "enum": list(WRITE_KINDS),
+        "description": "What the step does to its target's data, so that repairs can be planned.",
     },
     "verify": _object_schema(
         {

@@ -1,16 +1,17 @@
 """Parse the fields that all steps share, such as `output`, `retry` and `on_error`."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from molecule.component.spec import Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.component.writes import Writes
 from molecule.definition.process.model import OnError, Output, OutputMode, RetryPolicy, WhenEmpty
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 
 OPERATION_FIELDS: Final = (
     "effect",
@@ -18,6 +19,7 @@ OPERATION_FIELDS: Final = (
     "target_honours_key",
     "verify",
     "intents_per_commit",
+    "write_kind",
 )
 """The common fields that only steps with an external effect may have."""
 COMMON_FIELDS: Final = frozenset(
@@ -36,6 +38,7 @@ COMMON_FIELDS: Final = frozenset(
     }
 )
 INTENTS_PER_COMMIT_MAX: Final = 100
+WRITE_KINDS: Final = ("append", "overwrite", "clear")
 _RETRY_FIELDS: Final = ("max", "first", "cap", "errors")
 _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 _CLASSES: Final = tuple(error.value for error in ErrorClass)
@@ -210,6 +213,13 @@ class CommonFieldReader:
             if field_node
             else None
         )
+
+    def writes(self, declared: Writes) -> Writes:
+        """Return the operation's declaration after applying `write_kind`."""
+        field_node = self.node.items.get("write_kind")
+        where = f"{self.where}.write_kind"
+        kind = self.reader.choice(field_node, where, WRITE_KINDS) if field_node else None
+        return replace(declared, kind=WriteKind(kind)) if kind else declared
 
     def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
         """Return the effect class after applying `effect` and `target_honours_key`."""

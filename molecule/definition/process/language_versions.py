@@ -146,6 +146,17 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="step",
+        types=("sql.execute",),
+        path="detect_refresh",
+        version_1=True,
+        version_2=False,
+        release_0_5=True,
+        effect="With `false`, a retry repeats a full refresh only if its first statement has "
+        "`write_kind: clear`.",
+        applies=lambda step: "write_kind" not in step.items,
+    ),
+    Default(
+        owner="step",
         path="if_error_detected",
         version_1="warn",
         version_2="fail",

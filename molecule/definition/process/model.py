@@ -15,6 +15,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
+from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.language_versions import VersionedSetting
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schemas.json_schema import Schema
@@ -140,6 +141,8 @@ class StepNode:
     effect_key: Expression | None = None
     verify: Verify | None = None
     intents_per_commit: int | None = field(default=None, kw_only=True)
+    writes: Writes = field(default=UNDECLARED, kw_only=True)
+    """The operation's declaration, after applying `write_kind`."""
     output: Output = Output(OutputMode.REPLACE)
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE
@@ -354,8 +357,10 @@ class RereadPlan:
     """The writes that get new effect keys, each with the steps whose repetition causes that."""
     keyed: tuple[str, ...] = ()
     """The writes that need the records of earlier reads."""
-    once: tuple[str, ...] = ()
-    """The `once` steps of a load that a retry must not repeat."""
+    refreshed: frozenset[str] = frozenset()
+    """The steps that empty a target and fill it again, which may run any number of times."""
+    unpaired: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The writes that keep their keys, each with the earlier steps that may remove its rows."""
     reads: Mapping[str, bool] = field(default_factory=dict)
     """The reads before any write, and whether each is always a list."""
 

@@ -6,27 +6,24 @@ position may hold another row the next time, so each write after a read is prote
 * A write that overwrites gets new effect keys, and writes every row again.
 * For a write that relies on its keys, rows are matched by content and keep their first ids.
 * A write that appends a whole list keeps its one key, and compares the list's checksum.
-* A `once` write that has had an effect rules out a retry.
+* A step that empties a target, and the writes that fill it, all get new keys and run again.
 """
 
-import re
 from collections.abc import Sequence
+from itertools import takewhile
 from typing import Final
 
+from molecule.component.writes import Writes
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, RereadPlan, RowSource, StepNode
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 
-_OVERWRITING_VERBS: Final = frozenset({"upsert", "update", "delete", "write", "move"})
+_OVERWRITING: Final = frozenset({WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE})
+_REMOVING: Final = frozenset({WriteKind.DELETE, WriteKind.CLEAR, WriteKind.UNKNOWN})
 _LIST_VERBS: Final = frozenset({"list", "paginate", "fetch", "split", "diff"})
 _TABLE_FORMATS: Final = frozenset(
     {"csv", "json_lines", "fixed_width", "parquet", "excel", "avro", "protobuf"}
 )
-_CLEARING: Final = re.compile(
-    r"\b(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+((?:[^\s;,]+\s*,\s*)*[^\s;,]+)(.*)",
-    re.IGNORECASE | re.DOTALL,
-)
-_INSERTING: Final = re.compile(r"\bINSERT\s+INTO\s+([^\s(]+)", re.IGNORECASE)
 
 
 def plan(steps: Sequence[StepNode]) -> RereadPlan:
@@ -65,14 +62,25 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
             elif not step.spec.inside or step.type == "dispatch":
                 sources[source.path] = RowSource(step.path, is_list, combined_by)
                 keyed.add(step.path)
-    for step in every if reads else ():
+    for step in every:
         for path in clearing_steps(every, step):
             # A refresh starts again in full, so its target ends up equal to the new read.
             harmless.update((path, step.path))
             for repeated in (path, step.path):
                 renewed.setdefault(repeated, set()).add(path)
-    once = {step.path for step in every if reads and step.effect is Effect.ONCE}
-    return RereadPlan(sources, renewed, tuple(sorted(keyed)), tuple(sorted(once - harmless)), reads)
+    unpaired = {
+        step.path: removers
+        for step in every
+        if step.path not in harmless and relies_on_keys(step)
+        if (
+            removers := tuple(
+                one.path
+                for one in removing_steps(every, step)
+                if reads or not _is_deduplicated(one)
+            )
+        )
+    }
+    return RereadPlan(sources, renewed, tuple(sorted(keyed)), frozenset(harmless), unpaired, reads)
 
 
 def _loop_between(every: list[StepNode], source: StepNode, write: StepNode) -> StepNode | None:
@@ -104,35 +112,70 @@ def _overwrites(step: StepNode) -> bool:
     """Return whether repeating a write is harmless whatever its effect key is."""
     if step.spec.inside or getattr(step.component, "effect", None) is Effect.ONCE:
         return False
-    return _verb(step) in _OVERWRITING_VERBS or step.type in ("http.request", "object.put")
+    return step.writes.kind in _OVERWRITING
+
+
+def relies_on_keys(step: StepNode) -> bool:
+    """Return whether only its effect keys keep a write from being applied twice."""
+    is_write = step.effect is Effect.IDEMPOTENT and step_roles.delivers(step)
+    return is_write and step.writes.kind not in (*_OVERWRITING, WriteKind.CLEAR)
+
+
+def _is_deduplicated(step: StepNode) -> bool:
+    return bool(_setting(step, "exactly_once"))
+
+
+def removing_steps(every: list[StepNode], write: StepNode) -> list[StepNode]:
+    """Return the earlier steps that may remove rows of the kind that a write stores."""
+    if not step_roles.delivers(write) or write.writes.kind in (WriteKind.DELETE, WriteKind.CLEAR):
+        return []
+    return [
+        step
+        for step in takewhile(lambda one: one is not write, every)
+        if step.writes.kind in _REMOVING and step_roles.delivers(step)
+        if step.connection == write.connection and _may_remove(step.writes, write.writes)
+        if not any(_are_alternatives(block, step, write) for block in every)
+    ]
+
+
+def _may_remove(first: Writes, later: Writes) -> bool:
+    if first.kind is not WriteKind.DELETE:
+        return True
+    if later.kind is WriteKind.OVERWRITE and first.key == later.key:
+        return False
+    return not (first.targets and later.targets) or _share_target(first, later)
+
+
+def _share_target(first: Writes, later: Writes) -> bool:
+    return not set(first.targets).isdisjoint(later.targets)
+
+
+def _are_alternatives(block: StepNode, *steps: StepNode) -> bool:
+    """Return whether `block` sends each document to at most one of the steps."""
+    if block.spec.per != "document" or not all(step_roles.is_inside(s.path, block) for s in steps):
+        return False
+    paths = ({one.path for one in step_roles.nested(path)} for path in block.paths.values())
+    return not any(all(step.path in path for step in steps) for path in paths)
 
 
 def clearing_steps(every: list[StepNode], write: StepNode) -> list[str]:
     """Return the steps that delete, in every run, the rows that an insert then writes."""
-    table = write.config.text("table") if write.type == "sql.insert" else ""
-    if inserting := _INSERTING.search(_statement(write)):
-        table = inserting[1]
-    if not table or write.effect_key is not None:
+    if write.writes.kind in _OVERWRITING or write.effect_key is not None:
         return []
     return [
         step.path
-        for step in every[: every.index(write)]
-        if step.connection == write.connection
-        and any(_is_same_table(name, table) for name in _cleared_tables(step))
-        and not any(_may_skip(block, step, write) for block in every)
+        for step in removing_steps(every, write)
+        if step.when is None and step.effect_key is None and _empties(step, write.writes)
+        if not any(_may_skip(block, step, write) for block in every)
     ]
 
 
-def _cleared_tables(step: StepNode) -> list[str]:
-    is_single = step.effect is Effect.ONCE or _setting(step, "exactly_once")
-    if step.when is not None or step.effect_key is not None:
-        return []
-    if step.type == "sql.delete":
-        return [] if is_single else [step.config.text("table")]
-    match = _CLEARING.search(_statement(step))
-    if match is None or (is_single and "WHERE" in match[2].upper()):
-        return []
-    return match[1].split(",")
+def _empties(step: StepNode, later: Writes) -> bool:
+    first = step.writes
+    if first.kind is WriteKind.CLEAR:
+        return _share_target(first, later) if first.targets else later.kind is WriteKind.APPEND
+    is_single = step.effect is Effect.ONCE or _is_deduplicated(step)
+    return first.kind is WriteKind.DELETE and not is_single and _share_target(first, later)
 
 
 def _may_skip(block: StepNode, step: StepNode, write: StepNode) -> bool:
@@ -144,16 +187,6 @@ def _may_skip(block: StepNode, step: StepNode, write: StepNode) -> bool:
     return write not in step_roles.nested(block.paths[name]) and not (
         is_certain and block.when is None
     )
-
-
-def _statement(step: StepNode) -> str:
-    return step.config.text("statement") if step.type == "sql.execute" else ""
-
-
-def _is_same_table(*names: str) -> bool:
-    """Compare two table names, which may be quoted and may name the default schema."""
-    plain = (re.sub(r'["`\[\]\s]', "", name).casefold() for name in names)
-    return len({re.sub(r"^(?:public|dbo|main)\.", "", name) for name in plain}) == 1
 
 
 def _verb(step: StepNode) -> str:

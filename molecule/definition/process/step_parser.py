@@ -15,6 +15,7 @@ from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.config import Config
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
+from molecule.component.writes import UNDECLARED, declared_by
 from molecule.config import Limits
 from molecule.definition.process import compensation, guard_steps
 from molecule.definition.process.common_step_fields import (
@@ -289,6 +290,7 @@ class StepParser:
             effect_key=self._expression(node, where, "effect_key"),
             verify=verify,
             intents_per_commit=fields.intents_per_commit(),
+            writes=fields.writes(declared_by(instance) if is_operation else UNDECLARED),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),
             when_empty=fields.when_empty(reads=_replaces_document(instance))
             or (WhenEmpty.RUN if getattr(instance, "runs_when_empty", False) else None),

@@ -121,15 +121,20 @@ class BuiltOptions:
 def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     steps = list(definition.all_steps())
     rereads = definition.rereads
-    reads = rereads.reads if rereads.once or rereads.keyed else {}
+    once = sorted(
+        {one.path for one in steps if rereads.reads and one.effect is Effect.ONCE}
+        - rereads.refreshed
+    )
+    reads = rereads.reads if once or rereads.keyed else {}
     track = definition.options.track
     trigger = definition.trigger
     times = trigger.component.description if trigger.type == "schedule" else ""
     traits = {
         version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
         version_traits.UNDOES: any(step.undo for step in steps),
-        **{version_traits.ONCE_IN_LOAD + path: True for path in rereads.once},
+        **{version_traits.ONCE_IN_LOAD + path: True for path in once},
         **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
+        version_traits.MAY_REMOVE_OWN_ROWS: bool(rereads.unpaired),
         version_traits.ONLY_READS: _only_reads(steps),
         version_traits.LOADS: any(reads.values()),
         **{version_traits.MAY_LOAD + path: not is_list for path, is_list in reads.items()},

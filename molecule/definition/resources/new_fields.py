@@ -29,6 +29,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "failover_servers"): 9,
     ("environments", "*connections.*.failover_servers"): 9,
     ("*", "intents_per_commit"): 10,
+    ("*", "write_kind"): 10,
+    ("sql.execute", "detect_refresh"): 10,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,
     ("*", "layout.types"): 10,

@@ -178,6 +178,9 @@ def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
 
 def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
     """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
+    skipped = run.facts.skipped
+    if skipped and (node.path in skipped or f"{node.path} {document.id}" in skipped):
+        return False
     if node.when is None and node.when_empty is not WhenEmpty.FAIL:
         return True
     if node.spec.changes_state and not document.id.endswith(empty_id_suffix(node)):

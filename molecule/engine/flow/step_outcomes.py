@@ -24,7 +24,7 @@ from molecule.engine.flow import (
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
-from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
+from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, Failure, as_variable
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
@@ -41,8 +41,6 @@ from molecule.model.records.journal import Kind
 from molecule.model.type_inheritance import TypeSource, has_types
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
-OUTPUT_ERROR_CODE = "output"
-"""The error code of a step that succeeded but whose result cannot be stored in the document."""
 _HANDLED_AS = {OnError.CONTINUE: Kind.CONTINUED, OnError.DROP: Kind.DROPPED}
 
 

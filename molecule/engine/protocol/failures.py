@@ -26,6 +26,8 @@ CERTAINLY_NOT_DONE: Final = frozenset(
     }
 )
 """Error classes which mean that the effect was rejected, by the target system or before sending."""
+OUTPUT_ERROR_CODE: Final = "output"
+"""The request succeeded, but its response could not be applied to the document."""
 _REFUSED_LIMITS: Final = frozenset({"too_large"})
 """Codes of the class `limit` for a refused request. Other limits may concern its response."""
 

@@ -14,7 +14,7 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Reply
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY
-from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, Failure
 from molecule.engine.recovery import version_checks
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import Phase
@@ -35,6 +35,7 @@ from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.runtime.repair_profile import RAN_TO_END
 
 _IN_PROGRESS: Final = "was in the middle of a request that cannot be continued"
 
@@ -86,7 +87,7 @@ def refusal(run: Run) -> str:
     if run.undoable:
         return "its earlier steps were compensated (undo), so their effects would be missing"
     if run.failure is None:
-        return "it ran to its end, and its failed documents are dead letters: redrive those"
+        return RAN_TO_END
     if run.failed_sequence is None:
         stopped = "it was stopped as a whole, or moved to another worker while it was failing"
         return run.resume_refusal or stopped
@@ -145,7 +146,7 @@ def _may_have_had_effect(run: Run, frame: Effects) -> bool:
 def _was_answered(frame: Effects) -> bool:
     """Return whether the step failed over the response to a request that succeeded."""
     code = frame.failed.code if frame.failed is not None and frame.request is not None else ""
-    return code in (step_outcomes.OUTPUT_ERROR_CODE, EMPTY)
+    return code in (OUTPUT_ERROR_CODE, EMPTY)
 
 
 def rewind(run: Run) -> int:

@@ -1,4 +1,4 @@
-"""Check a process version before it resumes a failed execution or runs an edited input."""
+"""Describe what a saved position assumes about the version that resumes it."""
 
 import hashlib
 from collections.abc import Collection
@@ -6,8 +6,6 @@ from itertools import islice
 
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.model.effect import Effect
-from molecule.model.errors import Conflict
 
 
 def is_released_on_failure(step: StepNode) -> bool:
@@ -33,38 +31,3 @@ def outline(definition: ProcessDefinition, length: int) -> str:
     if definition.state is not None and definition.state.persistent:
         shapes.append(definition.state.persistent)  # They are loaded before the first step.
     return hashlib.sha256(repr(shapes).encode()).hexdigest()
-
-
-def check_resume(definition: ProcessDefinition, step: str, length: int, digest: str) -> None:
-    """Raise `Conflict` unless the version has the same steps up to the resume point."""
-    if outline(definition, length) != digest:
-        raise Conflict(
-            f"steps up to {step} were added, removed or replaced since the execution ran, so its "
-            "saved documents no longer fit this version"
-        )
-
-
-def check_new_keys(definition: ProcessDefinition, affected: Collection[str] | None) -> None:
-    """Raise `Conflict` if new effect keys would repeat an idempotent step, or not reach a step.
-
-    `affected` lists the steps that may have had an effect. None means that any step may have.
-    """
-    steps = [
-        step
-        for step in definition.all_steps()
-        if step.effect is Effect.IDEMPOTENT and not is_released_on_failure(step)
-        if affected is None or step.path in affected
-    ]
-    problems = []
-    if renewed := ", ".join(step.path for step in steps if step.effect_key is None):
-        problems.append(
-            f"these steps may have had an effect, and their targets would treat the new effect "
-            f"keys as new work: {renewed}"
-        )
-    if custom := ", ".join(step.path for step in steps if step.effect_key is not None):
-        problems.append(
-            "these steps compute their own effect_key, so their targets may ignore the edited "
-            f"request unless the edit changes that key: {custom}"
-        )
-    if problems:
-        raise Conflict("; ".join(problems))

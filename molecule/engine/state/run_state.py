@@ -99,6 +99,8 @@ class ExecutionFacts:
     """The time of the cluster's latest restore, or 0."""
     has_new_keys: bool = field(default=False, kw_only=True)
     """True if a run that the restore lost may have written the same data under other keys."""
+    skipped: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
     batches: bool = False
     """Whether the shell and all nodes support long lists and writes of several documents."""
     batches_in_blocks: bool = True

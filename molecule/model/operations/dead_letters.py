@@ -14,6 +14,7 @@ RedriveArguments = TypedDict(
         "from": str,
         "version": str | None,
         "repeat": bool,
+        "overwrite": bool,
         "reason": str,
         "plan": bool,
         "show": bool,

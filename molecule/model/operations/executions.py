@@ -46,6 +46,7 @@ class ResumeArguments(ReasonArguments, total=False):
 
     version: str
     plan: bool
+    overwrite: bool
 
 
 class EditArguments(ResumeArguments, total=False):

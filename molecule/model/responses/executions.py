@@ -111,6 +111,9 @@ class Execution(ExecutionHead):
     executions are not recorded. `sent_to` is present once it has sent a request to another system.
     `caught_errors` is present once the process has handled an error and continued.
     `resumed_at` is present if it continues a failed execution at that step.
+    `serial` orders the executions that were accepted in one millisecond. A repair names the failed
+    execution in `repair_of`, and the writes that it leaves out in `skipped`. A failure that is no
+    longer open has `repaired`, and `repaired_by` if one execution took it over.
     `input_erased` is present if an erasure has removed one person's records from its input.
     """
 
@@ -127,6 +130,11 @@ class Execution(ExecutionHead):
     begins_at: NotRequired[Metadata[str]]
     input_erased: NotRequired[Metadata[bool]]
     resumed_at: NotRequired[Metadata[str | None]]
+    serial: NotRequired[Metadata[int]]
+    repair_of: NotRequired[Metadata[str]]
+    skipped: NotRequired[Metadata[list[str]]]
+    repaired: NotRequired[Metadata[bool]]
+    repaired_by: NotRequired[Metadata[str]]
     traceparent: NotRequired[TraceParent[str]]
     assume: NotRequired[Metadata[str]]
     part_of: NotRequired[Metadata[str]]

@@ -6,15 +6,21 @@ from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionSta
 
 _S: Final = ExecutionState
 
+REPAIR: Final = "repair"
+"""The action whose items are both executions and dead letters."""
+
 EXECUTION_ACTIONS: Final[dict[str, frozenset[ExecutionState]]] = {
     "cancel": frozenset(ACTIVE) | frozenset(PARKED),
     "retry": frozenset({_S.FAILED, _S.CANCELLED, _S.COMPLETED}),
+    REPAIR: frozenset({_S.FAILED, _S.CANCELLED}),
     "resolve": frozenset({_S.IN_DOUBT}),
     "release": frozenset(PARKED) - {_S.IN_DOUBT},
     "fail": frozenset(PARKED),
 }
 """The execution states that each action applies to."""
-DEFAULT_STATES: Final[dict[str, frozenset[ExecutionState]]] = {"retry": frozenset({_S.FAILED})}
+DEFAULT_STATES: Final[dict[str, frozenset[ExecutionState]]] = dict.fromkeys(
+    ("retry", REPAIR), frozenset({_S.FAILED})
+)
 """The execution states that an action selects if the filter names no state. An action that is not
 listed selects all its states in `EXECUTION_ACTIONS`.
 """

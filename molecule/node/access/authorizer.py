@@ -32,6 +32,7 @@ from molecule.wire.v1 import door_pb2 as d
 BULK_PERMISSIONS: Final = {
     "cancel": CANCEL_EXECUTION.permission,
     "retry": SUBMIT,
+    "repair": SUBMIT,
     "resolve": RESOLVE_EXECUTION.permission,
     "release": RELEASE_EXECUTION.permission,
     "fail": FAIL_EXECUTION.permission,

@@ -106,6 +106,8 @@ def run_message(
         waits_for_targets=not _has_waiting_caller(state, execution),
         protected=standby_protection.is_protected(state),
     )
+    if execution.origin and (whole := child_executions.parent_or_self(state, execution).progress):
+        run.skipped.extend(whole.skipped)
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:
         if input_row.inline is not None:

@@ -193,6 +193,15 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
             "nodes first"
         ),
     ),
+    # Repairs
+    "already_repaired": (Conflict, "the failure was already repaired by {by}"),
+    "repair_outdated": (
+        Conflict,
+        (
+            "another repair of the same input has just started, so this one did nothing; repeat "
+            "the command to see what is still open"
+        ),
+    ),
     # Dead letters
     "letter_superseded": (
         Conflict,

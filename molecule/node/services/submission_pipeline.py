@@ -26,11 +26,12 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId, IdempotencyKey
 from molecule.model.operations.base import SUBMIT
 from molecule.model.runtime import overload_error, version_traits
 from molecule.node.access.request_guard import RequestGuard
-from molecule.node.actions.executions.execution_retry import RetryBuilder
+from molecule.node.actions.repair.planning import Repairs
+from molecule.node.actions.repair.retry import fill_retry
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.executions.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
@@ -60,6 +61,7 @@ class SubmissionPipeline:
         *,
         guard: RequestGuard,
         submitter: Submitter,
+        repairs: Repairs,
         queries: QueryRouter,
         replica: Replica,
         store: StateStore,
@@ -73,7 +75,7 @@ class SubmissionPipeline:
         self._guard, self._freshness, self._queries = guard, freshness, queries
         self._submitter, self._volatile = submitter, volatile
         self._replica, self._barrier, self._until_applied = replica, barrier, until_applied
-        self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
+        self._repairs = repairs
         self._completions = CompletionWaiter(
             replica=replica, reads=queries, store=store, payloads=payloads, limits=limits
         )
@@ -83,10 +85,14 @@ class SubmissionPipeline:
         """Accept the submissions and, if requested, wait for them to finish."""
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
+        repaired_by = ""
         if request.retry_of:
-            request = await self._fill_in_retry(request)
+            request, repaired_by = await self._fill_in_retry(request)
         wait_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
-        results, index = await self._accept_with_catch_up(request, wait_ms)
+        if repaired_by:
+            results, index = [SubmissionResult(repaired_by, repeated_key=True)], 0
+        else:
+            results, index = await self._accept_with_catch_up(request, wait_ms)
         reply, listens = d.SubmitReply(), bool(request.listener)
         # A deployment during the wait must not change the form of this response.
         shaping = listens and listener_requests.version_with(
@@ -144,18 +150,21 @@ class SubmissionPipeline:
             await self._barrier.catch_up()
             await self._submitter.authenticate_caller(request)
 
-    async def _fill_in_retry(self, request: d.SubmitRequest) -> d.SubmitRequest:
+    async def _fill_in_retry(self, request: d.SubmitRequest) -> tuple[d.SubmitRequest, str]:
+        """Return the complete request, and the execution that already does its work, if any."""
         actor = await self._guard.check_executions(request.credentials, SUBMIT, [request.retry_of])
         await self._freshness.require_current(self._barrier.within_s)
         # The original execution may have just finished on another node.
         await self._barrier.catch_up()
         original = await self._queries.locator.execution(request.retry_of)
-        is_known = False
-        if original is not None:
-            target = d.SubmitRequest(environment=original.environment, process=original.process)
-            target.submissions.extend(request.submissions)
-            is_known = all(listener_requests.known_keys(self._replica.state, target, actor))
-        return await self._retries.build_request(request, is_known=is_known)
+        filled, state, known = d.SubmitRequest(), self._replica.state, ""
+        filled.CopyFrom(request)
+        if original is not None and request.submissions:
+            filled.environment, filled.process = original.environment, original.process
+            given = request.submissions[0].idempotency_key
+            key = listener_requests.effective_key(state, filled, actor, given)
+            known = state.keys.get(IdempotencyKey(key)) or ""
+        return filled, await fill_retry(self._repairs.start(), filled, known)
 
     async def _accept_with_catch_up(
         self, request: d.SubmitRequest, wait_ms: int

@@ -226,7 +226,7 @@ class Submitter:
         """Run a single new submission whose caller waits, and return it with its result."""
         if self._speculate is None or not request.wait_ms or len(request.submissions) > 1:
             return None
-        if submission.idempotency_key in self._state().keys:
+        if submission.idempotency_key in self._state().keys or submission.origin:
             return None
         return await self._speculate(submission, version, request.wait_ms)
 
@@ -487,4 +487,6 @@ class Submitter:
             expires_in_ms=submission.expires_in_ms,
             expires_at_ms=1 if is_repeat else submission.expires_at_ms,
             came_at_ms=submission.came_at_ms,
+            repair=submission.repair if submission.HasField("repair") else None,
+            resume=submission.resume if submission.HasField("resume") else None,
         )

@@ -30,10 +30,11 @@ from molecule.node.actions.executions.approvals import ApprovalActions
 from molecule.node.actions.executions.bulk import BulkActions
 from molecule.node.actions.executions.bulk_runner import BulkRunner
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
-from molecule.node.actions.executions.execution_retry import RetryBuilder
 from molecule.node.actions.executions.executions import ExecutionActions
 from molecule.node.actions.executions.recovery import RecoveryActions
 from molecule.node.actions.executions.signals import SignalActions
+from molecule.node.actions.repair.planning import Repairs
+from molecule.node.actions.repair.sources import RepairSources
 from molecule.node.actions.resources.connections import ConnectionActions
 from molecule.node.actions.resources.credential_bindings import BindingHandlers
 from molecule.node.actions.resources.credentials import CredentialActions
@@ -234,20 +235,20 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     )
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
     queries = _build_queries(deps, sources, routes, access_handlers)
-    dead_letters = _build_dead_letter_actions(deps, queries)
+    repairs = _build_repairs(deps, queries)
     authorizer = Authorizer(queries.locator, barrier.catch_up)
     guard = RequestGuard(identity.authenticator, authorizer, audit.auditor)
     local_api.service = service = GatewayService(
         guard=guard,
         relay=hybrid.build_relay(guard),
         background=(audit.run, hybrid.run, erasure.replay.run, *identity.background),
-        pipeline=_build_pipeline(deps, guard, queries),
+        pipeline=_build_pipeline(deps, guard, queries, repairs),
         actions=_build_actions(
             deps,
             sources,
             routes,
             queries,
-            dead_letters,
+            repairs,
             access_handlers=access_handlers,
             gate=tenants.gate,
             deployed=deployed,
@@ -255,7 +256,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
             plan_checks=PlanChecks(hybrid_context),
         ),
         queries=queries,
-        bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
+        bulk_runner=_build_bulk_runner(deps, repairs),
         replica=deps.replica,
         health=deps.health,
         metrics=deps.metrics.render,
@@ -266,10 +267,11 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
 
 
 def _build_pipeline(
-    deps: GatewayDependencies, guard: RequestGuard, queries: QueryRouter
+    deps: GatewayDependencies, guard: RequestGuard, queries: QueryRouter, repairs: Repairs
 ) -> SubmissionPipeline:
     return SubmissionPipeline(
         guard=guard,
+        repairs=repairs,
         submitter=deps.submit,
         queries=queries,
         replica=deps.replica,
@@ -313,7 +315,7 @@ def _build_actions(
     sources: SourceQueries,
     routes: NotificationRoutes,
     queries: QueryRouter,
-    dead_letters: DeadLetterActions,
+    repairs: Repairs,
     *,
     access_handlers: Sequence[object],
     gate: PromotionGate,
@@ -366,8 +368,8 @@ def _build_actions(
         _build_upgrade_actions(deps, deploy, sources),
         BackupRestoreActions(backups=deps.backups, forwarder=forwarder, state=state, limits=limits),
         AlertActions(forwarder=forwarder, state=state),
-        dead_letters,
-        _build_recovery_actions(deps, queries),
+        _build_dead_letter_actions(deps, repairs),
+        RecoveryActions(repairs),
         deps.retention,
         deps.scrubs,
         OutboundLists(deps.records, state),
@@ -375,7 +377,7 @@ def _build_actions(
             forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
         ),
         BulkActions(
-            forwarder=forwarder, state=state, read=queries.read, limits=limits, now_ms=wall_ms
+            forwarder=forwarder, state=state, repairs=repairs, limits=limits, now_ms=wall_ms
         ),
     )
     return ActionRouter(owners, barrier=_build_barrier(deps), read=queries.read)
@@ -417,39 +419,29 @@ def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> No
     )
 
 
-def _build_dead_letter_actions(deps: GatewayDependencies, reads: QueryRouter) -> DeadLetterActions:
-    return DeadLetterActions(
-        state=deps.state,
-        reads=reads,
-        payloads=deps.payloads,
-        forwarder=deps.forwarder,
-        submitter=deps.submit,
-        ask_worker=deps.ask_worker,
-        limits=deps.config.limits,
-    )
-
-
-def _build_recovery_actions(deps: GatewayDependencies, reads: QueryRouter) -> RecoveryActions:
-    return RecoveryActions(
+def _build_repairs(deps: GatewayDependencies, reads: QueryRouter) -> Repairs:
+    sources = RepairSources(
         state=deps.state,
         reads=reads,
         store=deps.store,
         payloads=deps.payloads,
-        submitter=deps.submit,
         ask_worker=deps.ask_worker,
+        page_size=deps.config.limits.page_size_max,
     )
+    return Repairs(sources, deps.submit)
 
 
-def _build_bulk_runner(
-    deps: GatewayDependencies, reads: QueryRouter, dead_letters: DeadLetterActions
-) -> BulkRunner:
+def _build_dead_letter_actions(deps: GatewayDependencies, repairs: Repairs) -> DeadLetterActions:
+    return DeadLetterActions(repairs=repairs, forwarder=deps.forwarder, limits=deps.config.limits)
+
+
+def _build_bulk_runner(deps: GatewayDependencies, repairs: Repairs) -> BulkRunner:
     return BulkRunner(
         epoch=deps.epoch,
         state=deps.state,
         propose=deps.forwarder.propose,
-        dead_letters=dead_letters,
-        retries=RetryBuilder(reads=reads, store=deps.store, payloads=deps.payloads),
-        submitter=deps.submit,
+        dead_letters=_build_dead_letter_actions(deps, repairs),
+        repairs=repairs,
     )
 
 

@@ -6,6 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -60,6 +61,7 @@ class Dispatch:
     The request is idempotent, so its outcome is never in doubt.
     """
 
+    writes = SENDS
     effect = Effect.IDEMPOTENT
 
     def __init__(self, config: Config) -> None:

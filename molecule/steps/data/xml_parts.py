@@ -105,6 +105,7 @@ class XmlSplit:
         summary="Move a repeating element of all XML documents into the first one that has it.",
         fields={"element": _ELEMENT},
         per="list",
+        divisible=True,
         errors=_ERRORS,
         slow=True,
         example=Example(

@@ -5,6 +5,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import APPENDS
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -82,6 +83,7 @@ PROPERTY = "collected"
 class Collect:
     """Moves a document out of its execution and into the one that receives the whole list."""
 
+    writes = APPENDS
     effect = Effect.IDEMPOTENT
     default_output = "replace"
 

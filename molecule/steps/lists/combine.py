@@ -68,6 +68,7 @@ _TRIED_PARTS: Final = 16
             "schema": SCHEMA,
         },
         per="list",
+        divisible=True,
         errors="`data`: a document has no key, or the format cannot represent it. "
         "`on_error` applies to that document.",
         example=Example(

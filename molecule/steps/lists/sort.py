@@ -54,6 +54,7 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
             ),
         },
         per="list",
+        divisible=True,
         keeps=True,
         errors=(
             "`data`, for that document: its key is a list or an object, or without `as`, it is a "

@@ -5,6 +5,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -65,6 +66,7 @@ from molecule.steps.state.table_put import canonical_json
 class SiteSend:
     """Commits an event to this cluster's outbox, and leaves the document unchanged."""
 
+    writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

@@ -6,6 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import SENDS
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -64,6 +65,7 @@ class QueuePut:
     A majority of voters commits the item before the step completes.
     """
 
+    writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

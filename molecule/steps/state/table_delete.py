@@ -4,8 +4,9 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes, named_by
 from molecule.model.document import Document
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 from molecule.model.errors import InvalidConfig
 from molecule.steps.state.table_put import apply_change, canonical_json
 
@@ -66,6 +67,7 @@ class TableDelete:
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
+        self.writes = Writes(WriteKind.DELETE, (config.text("table"),), named_by("key"))
         self._key = config.expression("key")
         self._if = config.text("if")
         self._equals = config.optional_template("equals")

@@ -13,10 +13,11 @@ from molecule.component.contract import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes, named_by
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -99,6 +100,7 @@ class TablePut:
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
+        self.writes = Writes(WriteKind.OVERWRITE, (config.text("table"),), named_by("key"))
         self._key = config.expression("key")
         self._value = config.optional_template("value")
         self._unique = config.expressions("unique")

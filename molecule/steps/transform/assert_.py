@@ -41,6 +41,7 @@ _CODE = "assert"
             ),
         },
         per="list",
+        divisible=True,
         keeps=True,
         errors=(
             "`data` (`assert`): a condition is false. The message shows the first offending "

@@ -112,6 +112,7 @@ class Command(_message.Message):
     STEER_CONNECTION_FIELD_NUMBER: _builtins.int
     RECORD_VOLATILE_FIELD_NUMBER: _builtins.int
     DISCARD_LETTER_FIELD_NUMBER: _builtins.int
+    CLOSE_FAILURE_FIELD_NUMBER: _builtins.int
     DECIDE_APPROVAL_FIELD_NUMBER: _builtins.int
     DISPATCH_EXECUTION_FIELD_NUMBER: _builtins.int
     BEGIN_PART_FIELD_NUMBER: _builtins.int
@@ -290,6 +291,8 @@ class Command(_message.Message):
     def discard_letter(self) -> Global___DiscardLetter:
         """Dead letters"""
 
+    @_builtins.property
+    def close_failure(self) -> Global___CloseFailure: ...
     @_builtins.property
     def decide_approval(self) -> Global___DecideApproval:
         """Approvals and child executions"""
@@ -486,6 +489,7 @@ class Command(_message.Message):
         steer_connection: Global___SteerConnection | None = ...,
         record_volatile: Global___RecordVolatile | None = ...,
         discard_letter: Global___DiscardLetter | None = ...,
+        close_failure: Global___CloseFailure | None = ...,
         decide_approval: Global___DecideApproval | None = ...,
         dispatch_execution: Global___DispatchExecution | None = ...,
         begin_part: Global___BeginPart | None = ...,
@@ -541,11 +545,11 @@ class Command(_message.Message):
         record_notices: Global___RecordNotices | None = ...,
         send_notice: Global___SendNotice | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "declare_standby", b"declare_standby", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "finish_switchover", b"finish_switchover", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "promote_standby", b"promote_standby", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_connection_reach", b"set_connection_reach", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "set_standby_protection", b"set_standby_protection", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "start_switchover", b"start_switchover", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "close_failure", b"close_failure", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "declare_standby", b"declare_standby", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "finish_switchover", b"finish_switchover", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "promote_standby", b"promote_standby", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_connection_reach", b"set_connection_reach", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "set_standby_protection", b"set_standby_protection", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "start_switchover", b"start_switchover", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "declare_standby", b"declare_standby", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "finish_switchover", b"finish_switchover", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "promote_standby", b"promote_standby", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_connection_reach", b"set_connection_reach", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "set_standby_protection", b"set_standby_protection", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "start_switchover", b"start_switchover", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "acknowledge_site_events", b"acknowledge_site_events", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_key_set", b"claim_key_set", "claim_leadership", b"claim_leadership", "close_failure", b"close_failure", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "declare_standby", b"declare_standby", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "erase_data", b"erase_data", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "finish_switchover", b"finish_switchover", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "mark_reachable", b"mark_reachable", "mark_unreachable", b"mark_unreachable", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "promote_standby", b"promote_standby", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "receive_site_events", b"receive_site_events", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_read", b"record_read", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "send_site_event", b"send_site_event", "set_connection_reach", b"set_connection_reach", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "set_node_health", b"set_node_health", "set_standby_protection", b"set_standby_protection", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "stage_journal", b"stage_journal", "start_switchover", b"start_switchover", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_completed", b"submit_completed", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "set_connection_reach", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "stage_journal", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "claim_key_set", "record_read", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "declare_standby", "start_switchover", "finish_switchover", "begin_generation", "promote_standby", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_standby_protection", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "mark_unreachable", "mark_reachable", "set_node_health", "set_connection_reach", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "submit_completed", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "erase_data", "stage_journal", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "close_failure", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "claim_key_set", "record_read", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "declare_standby", "start_switchover", "finish_switchover", "begin_generation", "promote_standby", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "send_site_event", "receive_site_events", "acknowledge_site_events", "set_standby_protection", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -2368,6 +2372,7 @@ class SubmitExecution(_message.Message):
     NEXT_THROUGH_FIELD_NUMBER: _builtins.int
     MORE_ITEMS_FIELD_NUMBER: _builtins.int
     RUNNING_SINCE_MS_FIELD_NUMBER: _builtins.int
+    REPAIR_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     idempotency_key: _builtins.str
     body_digest: _builtins.str
@@ -2438,6 +2443,10 @@ class SubmitExecution(_message.Message):
     def more_items(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
         """The serials of further items that it consumes with `item`."""
 
+    @_builtins.property
+    def repair(self) -> Global___Repair:
+        """Set if the execution repairs another one."""
+
     def __init__(
         self,
         *,
@@ -2471,10 +2480,11 @@ class SubmitExecution(_message.Message):
         next_through: _builtins.int = ...,
         more_items: _abc.Iterable[_builtins.int] | None = ...,
         running_since_ms: _builtins.int = ...,
+        repair: Global___Repair | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive", "resume", b"resume"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive", "repair", b"repair", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "repair", b"repair", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5442,6 +5452,7 @@ class LetterRef(_message.Message):
     PROCESS_FIELD_NUMBER: _builtins.int
     CONCURRENCY_KEY_FIELD_NUMBER: _builtins.int
     SEEN_INDEX_FIELD_NUMBER: _builtins.int
+    FAILED_DOCUMENTS_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     """INDEX.NUMBER of its log entry."""
     execution: _builtins.str
@@ -5452,6 +5463,8 @@ class LetterRef(_message.Message):
     """The key that is held because of it; empty: none."""
     seen_index: _builtins.int
     """Log index at which the requester saw that it existed and was unresolved."""
+    failed_documents: _builtins.int
+    """If its execution failed only because of its dead letters, their number."""
     def __init__(
         self,
         *,
@@ -5461,10 +5474,11 @@ class LetterRef(_message.Message):
         process: _builtins.str = ...,
         concurrency_key: _builtins.str = ...,
         seen_index: _builtins.int = ...,
+        failed_documents: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "id", b"id", "process", b"process", "seen_index", b"seen_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "failed_documents", b"failed_documents", "id", b"id", "process", b"process", "seen_index", b"seen_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -6912,3 +6926,93 @@ class ExpireAudit(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ExpireAudit: _TypeAlias = ExpireAudit  # noqa: Y015
+
+@_typing.final
+class Repair(_message.Message):
+    """What a repair plan has decided, and on which state."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    SEEN_INDEX_FIELD_NUMBER: _builtins.int
+    IS_WHOLE_FIELD_NUMBER: _builtins.int
+    CLOSES_FIELD_NUMBER: _builtins.int
+    LETTERS_FIELD_NUMBER: _builtins.int
+    SKIPPED_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    """The execution that is continued, or that left the dead letter."""
+    seen_index: _builtins.int
+    """The log index up to which the plan knew of other repairs."""
+    is_whole: _builtins.bool
+    """The whole input runs again."""
+    @_builtins.property
+    def closes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The executions that owe nothing after this."""
+
+    @_builtins.property
+    def letters(self) -> _containers.RepeatedCompositeFieldContainer[Global___LetterRef]:
+        """The dead letters whose documents it takes over."""
+
+    @_builtins.property
+    def skipped(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The writes to leave out, each as `STEP` or `STEP DOCUMENT`."""
+
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        seen_index: _builtins.int = ...,
+        is_whole: _builtins.bool = ...,
+        closes: _abc.Iterable[_builtins.str] | None = ...,
+        letters: _abc.Iterable[Global___LetterRef] | None = ...,
+        skipped: _abc.Iterable[_builtins.str] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["closes", b"closes", "execution", b"execution", "is_whole", b"is_whole", "letters", b"letters", "seen_index", b"seen_index", "skipped", b"skipped"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Repair: _TypeAlias = Repair  # noqa: Y015
+
+@_typing.final
+class CloseFailure(_message.Message):
+    """Record that failed executions or dead letters need no repair."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    ORIGIN_FIELD_NUMBER: _builtins.int
+    REPAIR_FIELD_NUMBER: _builtins.int
+    COVERED_BY_FIELD_NUMBER: _builtins.int
+    ACTOR_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    process: _builtins.str
+    origin: _builtins.str
+    covered_by: _builtins.str
+    """The execution that has done their work, if any."""
+    reason: _builtins.str
+    @_builtins.property
+    def repair(self) -> Global___Repair: ...
+    @_builtins.property
+    def actor(self) -> Global___Actor: ...
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        process: _builtins.str = ...,
+        origin: _builtins.str = ...,
+        repair: Global___Repair | None = ...,
+        covered_by: _builtins.str = ...,
+        actor: Global___Actor | None = ...,
+        reason: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "repair", b"repair"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "covered_by", b"covered_by", "environment", b"environment", "origin", b"origin", "process", b"process", "reason", b"reason", "repair", b"repair"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CloseFailure: _TypeAlias = CloseFailure  # noqa: Y015

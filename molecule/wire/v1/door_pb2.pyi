@@ -111,6 +111,8 @@ class Submission(_message.Message):
     CONCURRENCY_KEY_FIELD_NUMBER: _builtins.int
     TRACK_FIELD_NUMBER: _builtins.int
     CAME_AT_MS_FIELD_NUMBER: _builtins.int
+    REPAIR_FIELD_NUMBER: _builtins.int
+    RESUME_FIELD_NUMBER: _builtins.int
     idempotency_key: _builtins.str
     """Assigned before the first hop; never empty."""
     input: _builtins.bytes
@@ -132,6 +134,14 @@ class Submission(_message.Message):
     """Set by the node for a retry; see SubmitExecution."""
     @_builtins.property
     def track(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]: ...
+    @_builtins.property
+    def repair(self) -> _commands_pb2.Repair:
+        """Set by the node for a retry."""
+
+    @_builtins.property
+    def resume(self) -> _commands_pb2.ResumePoint:
+        """Set by the node for a retry that continues at the failed step."""
+
     def __init__(
         self,
         *,
@@ -146,10 +156,12 @@ class Submission(_message.Message):
         concurrency_key: _builtins.str = ...,
         track: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
         came_at_ms: _builtins.int = ...,
+        repair: _commands_pb2.Repair | None = ...,
+        resume: _commands_pb2.ResumePoint | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["repair", b"repair", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["begins_at", b"begins_at", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "content", b"content", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "idempotency_key", b"idempotency_key", "input", b"input", "origin", b"origin", "priority", b"priority", "track", b"track"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["begins_at", b"begins_at", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "content", b"content", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "idempotency_key", b"idempotency_key", "input", b"input", "origin", b"origin", "priority", b"priority", "repair", b"repair", "resume", b"resume", "track", b"track"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -171,6 +183,7 @@ class SubmitRequest(_message.Message):
     UNVERIFIED_FIELD_NUMBER: _builtins.int
     ROUTES_TAG_FIELD_NUMBER: _builtins.int
     IS_OVER_LIMIT_FIELD_NUMBER: _builtins.int
+    MAY_OVERWRITE_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     """Empty: the only environment in which the process is deployed."""
     process: _builtins.str
@@ -190,6 +203,8 @@ class SubmitRequest(_message.Message):
     """For a site's listener: identifies the routes that the gateway used."""
     is_over_limit: _builtins.bool
     """The gateway has reached `submissions_in_flight_max`."""
+    may_overwrite: _builtins.bool
+    """For a retry: old data may replace newer data."""
     @_builtins.property
     def credentials(self) -> Global___Credentials: ...
     @_builtins.property
@@ -213,10 +228,11 @@ class SubmitRequest(_message.Message):
         unverified: Global___UnverifiedRequest | None = ...,
         routes_tag: _builtins.str = ...,
         is_over_limit: _builtins.bool = ...,
+        may_overwrite: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["credentials", b"credentials", "unverified", b"unverified"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["admitted", b"admitted", "credentials", b"credentials", "environment", b"environment", "is_over_limit", b"is_over_limit", "listener", b"listener", "process", b"process", "retry_of", b"retry_of", "routes_tag", b"routes_tag", "submissions", b"submissions", "unverified", b"unverified", "version", b"version", "wait_ms", b"wait_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["admitted", b"admitted", "credentials", b"credentials", "environment", b"environment", "is_over_limit", b"is_over_limit", "listener", b"listener", "may_overwrite", b"may_overwrite", "process", b"process", "retry_of", b"retry_of", "routes_tag", b"routes_tag", "submissions", b"submissions", "unverified", b"unverified", "version", b"version", "wait_ms", b"wait_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1280,6 +1280,8 @@ class ProgressRow(_message.Message):
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     TALLY_FIELD_NUMBER: _builtins.int
+    REPAIR_OF_FIELD_NUMBER: _builtins.int
+    SKIPPED_FIELD_NUMBER: _builtins.int
     RESUMED_AT_FIELD_NUMBER: _builtins.int
     sequence: _builtins.int
     steps: _builtins.int
@@ -1314,6 +1316,7 @@ class ProgressRow(_message.Message):
     """An earlier owner may have sent requests that no checkpoint records."""
     caught_errors: _builtins.int
     tally: _builtins.bytes
+    repair_of: _builtins.str
     resumed_at: _builtins.str
     """The step at which it continues a failed execution."""
     @_builtins.property
@@ -1354,6 +1357,8 @@ class ProgressRow(_message.Message):
     def sent_to(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.SentTo]:
         """In order of first use."""
 
+    @_builtins.property
+    def skipped(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -1391,11 +1396,13 @@ class ProgressRow(_message.Message):
         sent_to: _abc.Iterable[_commands_pb2.SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
         tally: _builtins.bytes = ...,
+        repair_of: _builtins.str = ...,
+        skipped: _abc.Iterable[_builtins.str] | None = ...,
         resumed_at: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["last_death", b"last_death", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "repair_of", b"repair_of", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3135,3 +3142,51 @@ class AuditChainRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___AuditChainRow: _TypeAlias = AuditChainRow  # noqa: Y015
+
+@_typing.final
+class RepairRow(_message.Message):
+    """See `RepairRecord`."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    AT_MS_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    IS_CLOSED_FIELD_NUMBER: _builtins.int
+    SUCCESSOR_FIELD_NUMBER: _builtins.int
+    RESOLVED_LETTERS_FIELD_NUMBER: _builtins.int
+    ATTEMPTS_FIELD_NUMBER: _builtins.int
+    ATTEMPT_INDEX_FIELD_NUMBER: _builtins.int
+    RERUN_INDEX_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    process: _builtins.str
+    at_ms: _builtins.int
+    serial: _builtins.int
+    is_closed: _builtins.bool
+    successor: _builtins.str
+    resolved_letters: _builtins.int
+    attempts: _builtins.int
+    attempt_index: _builtins.int
+    rerun_index: _builtins.int
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        process: _builtins.str = ...,
+        at_ms: _builtins.int = ...,
+        serial: _builtins.int = ...,
+        is_closed: _builtins.bool = ...,
+        successor: _builtins.str = ...,
+        resolved_letters: _builtins.int = ...,
+        attempts: _builtins.int = ...,
+        attempt_index: _builtins.int = ...,
+        rerun_index: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "attempt_index", b"attempt_index", "attempts", b"attempts", "environment", b"environment", "is_closed", b"is_closed", "process", b"process", "rerun_index", b"rerun_index", "resolved_letters", b"resolved_letters", "serial", b"serial", "successor", b"successor"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RepairRow: _TypeAlias = RepairRow  # noqa: Y015

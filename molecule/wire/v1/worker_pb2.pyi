@@ -1384,6 +1384,7 @@ class RunExecution(_message.Message):
     BATCHES_FIELD_NUMBER: _builtins.int
     RULES_FIELD_NUMBER: _builtins.int
     ERASURE_SERIAL_FIELD_NUMBER: _builtins.int
+    SKIPPED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     attempt: _builtins.int
@@ -1445,6 +1446,10 @@ class RunExecution(_message.Message):
     def signals(self) -> _containers.RepeatedCompositeFieldContainer[Global___SignalArrived]:
         """Signals not yet consumed, in order of arrival."""
 
+    @_builtins.property
+    def skipped(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """See `Repair.skipped`."""
+
     def __init__(
         self,
         *,
@@ -1482,10 +1487,11 @@ class RunExecution(_message.Message):
         batches: _builtins.bool = ...,
         rules: _builtins.int = ...,
         erasure_serial: _builtins.int = ...,
+        skipped: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2215,6 +2221,8 @@ class EvaluateDoor(_message.Message):
     NEW_KEYS_FIELD_NUMBER: _builtins.int
     IS_LISTENER_REQUEST_FIELD_NUMBER: _builtins.int
     OUTCOME_FIELD_NUMBER: _builtins.int
+    DESCRIBES_REPAIR_FIELD_NUMBER: _builtins.int
+    PREDICTIONS_FIELD_NUMBER: _builtins.int
     version: _builtins.str
     environment: _builtins.str
     environment_digest: _builtins.str
@@ -2223,13 +2231,15 @@ class EvaluateDoor(_message.Message):
     """Used only with `came`."""
     is_listener_request: _builtins.bool
     """The inputs are requests that the listener has yet to convert."""
+    describes_repair: _builtins.bool
+    """Instead of `inputs`: return the version's repair profile."""
     @_builtins.property
     def inputs(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Encoded documents, one list per submission."""
 
     @_builtins.property
     def beginning(self) -> Global___Beginning:
-        """Instead of `inputs`: check whether this redrive is allowed."""
+        """Check `inputs` as corrected records that start at this step."""
 
     @_builtins.property
     def came(self) -> Global___CameRequest:
@@ -2237,15 +2247,19 @@ class EvaluateDoor(_message.Message):
 
     @_builtins.property
     def resume(self) -> _commands_pb2.ResumePoint:
-        """Instead of `inputs`: check that the version can use this position."""
+        """Unused."""
 
     @_builtins.property
     def new_keys(self) -> Global___NewKeys:
-        """Instead of `inputs`: check what a run with new effect keys repeats."""
+        """Unused."""
 
     @_builtins.property
     def outcome(self) -> Global___ListenerOutcome:
         """Instead of `inputs`: build the listener's response."""
+
+    @_builtins.property
+    def predictions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunExecution]:
+        """Instead of `inputs`: list the records of these runs."""
 
     def __init__(
         self,
@@ -2262,10 +2276,12 @@ class EvaluateDoor(_message.Message):
         new_keys: Global___NewKeys | None = ...,
         is_listener_request: _builtins.bool = ...,
         outcome: Global___ListenerOutcome | None = ...,
+        describes_repair: _builtins.bool = ...,
+        predictions: _abc.Iterable[Global___RunExecution] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "new_keys", b"new_keys", "outcome", b"outcome", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "environment", b"environment", "environment_digest", b"environment_digest", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "describes_repair", b"describes_repair", "environment", b"environment", "environment_digest", b"environment_digest", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "predictions", b"predictions", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

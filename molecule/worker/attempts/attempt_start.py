@@ -44,6 +44,7 @@ def execution_facts(
         part_step=order.begins_at,
         spreads=parent is None,
         assume=order.assume,
+        skipped=frozenset(order.skipped),
         primary_lost_at_ms=order.primary_lost_at_ms,
         restored_at_ms=order.restored_at_ms,
         has_new_keys=order.has_new_keys,

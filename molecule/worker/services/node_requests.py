@@ -20,9 +20,8 @@ from molecule.config import Limits
 from molecule.definition import deployment_destinations, version_description
 from molecule.definition import package as packages
 from molecule.definition.resources.build_results import BuildResult, BuiltOptions
-from molecule.engine.control import corrected_records, start_at_step
+from molecule.engine.control import corrected_records, repair_profiles
 from molecule.engine.protocol.failures import escape_invalid
-from molecule.engine.recovery import version_checks
 from molecule.model import error_text
 from molecule.model.encoding import payload
 from molecule.model.errors import (
@@ -41,7 +40,7 @@ from molecule.worker.network import requests as network
 from molecule.worker.runtime import listener_api
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
-from molecule.worker.services import connection_test
+from molecule.worker.services import connection_test, write_prediction
 
 _log = structlog.get_logger()
 
@@ -68,7 +67,7 @@ async def handle_request(
                     _describe, request.describe, registry, limits, process_cache.credentials.on_node
                 )
             case "door":
-                reply = await _evaluate_admission(request.door, process_cache)
+                reply = await _evaluate_admission(request.door, process_cache, limits)
             case "describe_network":
                 version = request.describe_network
                 reply = await asyncio.to_thread(network.describe, version, registry, limits)
@@ -251,40 +250,25 @@ async def _authenticate_caller(
 
 
 async def _evaluate_admission(
-    request: w.EvaluateDoor, process_cache: ProcessCache
+    request: w.EvaluateDoor, process_cache: ProcessCache, limits: Limits
 ) -> w.WorkerReply:
     if request.HasField("came"):
         return await _authenticate_caller(request, process_cache)
     process = process_cache.open(request.version, request.environment).process
     if request.HasField("outcome"):
         return w.WorkerReply(response=await listener_api.build_response(process, request.outcome))
-    if request.HasField("resume"):
-        point = request.resume
-        version_checks.check_resume(
-            process.definition, point.step, point.outline_length, point.outline
+    if request.describes_repair:
+        profile = await asyncio.to_thread(repair_profiles.profile_of, process.definition)
+        return w.WorkerReply(description=orjson.dumps(profile))
+    if request.predictions:
+        writes = await asyncio.to_thread(
+            lambda: [write_prediction.predict(process, one, limits) for one in request.predictions]
         )
-        return w.WorkerReply()
-    if request.HasField("new_keys"):
-        affected = set(request.new_keys.affected_steps) if request.new_keys.is_complete else None
-        version_checks.check_new_keys(process.definition, affected)
-        return w.WorkerReply()
+        return w.WorkerReply(description=orjson.dumps(writes, default=tuple))
     if request.HasField("beginning"):
-        redrive = request.beginning
-        start_at_step.check_redrive(
-            process.definition,
-            start_at_step.RedriveRequest(
-                redrive.begins_at,
-                redrive.stood_at,
-                redrive.failed_at,
-                redrive.error_class,
-                redrive.error_code,
-                redrive.may_repeat,
-                redrive.ended_as,
-            ),
-        )
         for content in request.inputs:
             (record,) = payload.decode_documents(content)
-            corrected_records.check(process.definition, redrive.begins_at, record)
+            corrected_records.check(process.definition, request.beginning.begins_at, record)
         return w.WorkerReply()
     admission = process.stamper
     now_ms = time.time_ns() // 1_000_000

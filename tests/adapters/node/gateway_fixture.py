@@ -23,6 +23,8 @@ from molecule.node.actions.executions.dead_letters import DeadLetterActions
 from molecule.node.actions.executions.executions import ExecutionActions
 from molecule.node.actions.executions.recovery import RecoveryActions
 from molecule.node.actions.executions.signals import SignalActions
+from molecule.node.actions.repair.planning import Repairs
+from molecule.node.actions.repair.sources import RepairSources
 from molecule.node.actions.resources.connections import ConnectionActions
 from molecule.node.actions.resources.credentials import CredentialActions
 from molecule.node.actions.resources.operator_controls import OperatorControls
@@ -87,6 +89,18 @@ def query_dispatcher(node: OneNode) -> QueryRouter:
     )
 
 
+def repairs_of(node: OneNode, reads: QueryRouter, submitter: Submitter) -> Repairs:
+    sources = RepairSources(
+        state=lambda: node.state,
+        reads=reads,
+        store=node.store,
+        payloads=node.payloads,
+        ask_worker=node.ask_worker,
+        page_size=node.limits.page_size_max,
+    )
+    return Repairs(sources, submitter)
+
+
 class GatewayFixture:
     """A node's gateway service with all its actions, and switches for injecting failures.
 
@@ -119,6 +133,7 @@ class GatewayFixture:
             speculate=speculate,
         )
         reads = query_dispatcher(node)
+        self.repairs = repairs_of(node, reads, submit)
         self.approvals = ApprovalActions(
             forwarder=node.forwarder, reads=reads.approvals, limits=limits
         )
@@ -133,6 +148,7 @@ class GatewayFixture:
             freshness=freshness,
             guard=guard,
             submitter=submit,
+            repairs=self.repairs,
             queries=reads,
             replica=node.replica,
             store=node.store,
@@ -156,23 +172,8 @@ class GatewayFixture:
         site, limits, forwarder = Site(node), node.limits, node.forwarder
         self.membership = self._members(node)
         owners = (
-            DeadLetterActions(
-                state=lambda: node.state,
-                reads=reads,
-                payloads=node.payloads,
-                forwarder=forwarder,
-                submitter=submit,
-                ask_worker=node.ask_worker,
-                limits=limits,
-            ),
-            RecoveryActions(
-                state=lambda: node.state,
-                reads=reads,
-                store=node.store,
-                payloads=node.payloads,
-                submitter=submit,
-                ask_worker=node.ask_worker,
-            ),
+            DeadLetterActions(repairs=self.repairs, forwarder=forwarder, limits=limits),
+            RecoveryActions(self.repairs),
             *self._controls(node, reads),
             ReplicationActions(
                 forwarder=forwarder,
@@ -220,7 +221,7 @@ class GatewayFixture:
             BulkActions(
                 forwarder=node.forwarder,
                 state=lambda: node.state,
-                read=reads.read,
+                repairs=self.repairs,
                 limits=node.limits,
                 now_ms=node.now_ms,
             ),
@@ -316,9 +317,9 @@ class GatewayFixture:
         request = d.ActRequest(credentials=ADMIN, action=action, id=name, json=orjson.dumps(fields))
         return orjson.loads((await self.service.act(request)).json)
 
-    async def retry(self, execution: str) -> str:
+    async def retry(self, execution: str, key: str = "") -> str:
         """Resubmit the input of an execution and return the ID of the new execution."""
-        submission = d.Submission(idempotency_key=f"again {execution}")
+        submission = d.Submission(idempotency_key=key or f"again {execution}")
         request = d.SubmitRequest(credentials=ADMIN, retry_of=execution, submissions=[submission])
         (result,) = (await self.service.submit(request, 5.0)).results
         assert not result.refused_code, result.refused_message

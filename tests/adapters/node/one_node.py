@@ -11,12 +11,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import orjson
+
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits, NodeConfig, Timing, TlsFiles
 from molecule.model.errors import NoLeader
 from molecule.model.naming.ids import Digest
+from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader import decisions
 from molecule.node.replication.forwarder import Forwarder
@@ -35,6 +38,10 @@ PACKAGE = b"package of orders"
 SETTINGS = b'{"environment":"test","values":{},"connections":{},"triggers":{}}'
 SETTINGS_DIGEST = hashlib.sha256(SETTINGS).hexdigest()
 WITHIN_S = 60.0
+_STEPS = ("pay", "each/tell", "tell", "send", "write")
+PROFILE = RepairProfile(
+    steps={path: StepProfile(path=path, index=at) for at, path in enumerate(_STEPS)}
+)
 
 
 @dataclass
@@ -49,6 +56,8 @@ class OneNode:
     """The replies that the fake worker returns next."""
     worker_requests: list[w.WorkerRequest] = field(default_factory=list)
     at_ms: int = NOW_MS
+    profile: RepairProfile = PROFILE
+    """What the fake worker reports about every version."""
 
     def now_ms(self) -> int:
         """Return the cluster time."""
@@ -87,6 +96,8 @@ class OneNode:
         return self.replica.state
 
     async def ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
+        if request.door.describes_repair:
+            return w.WorkerReply(description=orjson.dumps(self.profile))
         self.worker_requests.append(request)
         return self.replies.pop(0)
 

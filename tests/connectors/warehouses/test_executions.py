@@ -8,7 +8,6 @@ import pytest
 from molecule import sdk
 from molecule.config import Limits
 from molecule.connectors.support.warehouses import survey
-from molecule.engine.control.start_at_step import RedriveRequest, check_redrive
 from molecule.model.encoding import payload
 from molecule.model.errors import Conflict
 from molecule.model.records import tally
@@ -17,6 +16,7 @@ from molecule.model.records.journal import key_digest
 from molecule.model.records.journeys import journeys
 from tests.connectors.warehouses import memory
 from tests.fakes import loads
+from tests.fakes.repair_plans import RedriveRequest, check_redrive
 
 READ = "{id: read, type: memory.read, connection: c, table: source}"
 GOOD = [str(number) for number in range(20)]

@@ -21,6 +21,7 @@ from molecule.api.routes.execution.submission_endpoints import SubmissionEndpoin
 from molecule.api.schemas.base_models import Body
 from molecule.api.schemas.requests import (
     CancelBody,
+    Overwrite,
     ReleaseBody,
     ResolveBody,
     RetryBody,
@@ -117,6 +118,7 @@ class ResumeExecutionBody(Body):
     )
     reason: str = ""
     plan: bool = Field(False, description="If true, start nothing and report what would happen.")
+    overwrite: Overwrite = None
 
 
 class RetryEditedBody(ResumeExecutionBody):

@@ -116,7 +116,9 @@ class SubmissionEndpoints:
         wait_ms = self._wait_ms(request.scope["query_string"])
         key = submissions.request_key(request, limits=self._limits)
         body = bodies.validate(await self._read(request, "http_small_body_bytes_max"), RetryBody)
-        target = SubmissionTarget("", "", body.version or "", retry_of=execution)
+        target = SubmissionTarget(
+            "", "", body.version or "", retry_of=execution, may_overwrite=bool(body.overwrite)
+        )
         (answer,) = await self._send(request, target, [Submission(idempotency_key=key)], wait_ms)
         return _single_response(answer, request)
 

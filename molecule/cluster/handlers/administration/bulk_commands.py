@@ -11,14 +11,14 @@ from itertools import islice
 from typing import Final
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.rules.executions import step_records
+from molecule.cluster.rules.executions import repairs, step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.cluster.state.row_codec import join_row_key
-from molecule.model.runtime.bulk_actions import ACTIONS, DONE, ITEMS_MAX
+from molecule.model.runtime.bulk_actions import ACTIONS, DONE, ITEMS_MAX, REPAIR
 from molecule.wire.v1 import commands_pb2 as wire
 
 ITEMS_PER_ROW: Final = 200
@@ -35,10 +35,10 @@ _COUNT_MAX: Final = 1_000_000
 _ALLOWED_COMMANDS: Final = frozenset(
     {
         *("cancel_execution", "release_parked", "fail_parked", "resolve_effects"),
-        *("discard_letter", "submit_execution"),
+        *("discard_letter", "submit_execution", "close_failure"),
     }
 )
-_DEFERRING_REASONS: Final = frozenset({"overloaded", "maintenance"})
+_DEFERRING_REASONS: Final = frozenset({"overloaded", "maintenance", "repair_outdated"})
 
 Dispatch = Callable[[ClusterState, wire.Command, Changes], Outcome]
 
@@ -51,7 +51,8 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
     if command.bulk in bulks:
         return Applied(0, {"repeated": True})
     names = list(dict.fromkeys(command.items))
-    if command.action not in ACTIONS:
+    is_too_new = command.action == REPAIR and state.rules_version < repairs.RULES
+    if command.action not in ACTIONS or is_too_new:
         return Rejected("invalid", {"field": "action"})
     if not 0 < len(names) <= ITEMS_MAX:
         return Rejected("invalid", {"field": "items"})

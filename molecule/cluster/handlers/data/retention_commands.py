@@ -12,7 +12,7 @@ from dataclasses import replace
 from molecule.cluster.handlers.administration.access_commands import store_record
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.data import retention, unused_versions
-from molecule.cluster.rules.executions import dead_letter_resolution
+from molecule.cluster.rules.executions import dead_letter_resolution, repairs
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -59,6 +59,7 @@ def purge_ended(state: ClusterState, command: wire.PurgeEnded, changes: Changes)
         budget -= retention.release_expired(state, changes, name, at_most=budget)
     budget -= retention.release_expired_by_process(state, changes, at_most=budget)
     budget -= dead_letter_resolution.purge_expired(state, changes, at_most=budget)
+    repairs.purge_expired(state, changes, at_most=command.slice_max)
     left = has_expired_data(state)
     return Applied(command.slice_max - budget, {"left": left})
 
@@ -94,4 +95,9 @@ def has_expired_data(state: ClusterState) -> bool:
     by_process = any(
         retention.oldest_expired_of_process(state, owner) for owner in state.retained_of
     )
-    return by_class or by_process or dead_letter_resolution.has_expired(state)
+    return (
+        by_class
+        or by_process
+        or dead_letter_resolution.has_expired(state)
+        or repairs.has_expired(state)
+    )

@@ -8,7 +8,7 @@ a repeat.
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.data import document_refs
-from molecule.cluster.rules.executions import dead_letter_resolution, step_records
+from molecule.cluster.rules.executions import dead_letter_resolution, repairs, step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -22,7 +22,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 def discard_letter(state: ClusterState, command: wire.DiscardLetter, changes: Changes) -> Outcome:
     """Discard a dead letter; it stays stored until retention purges it."""
     resolved = dead_letter_resolution.find_resolved(state, command.letter.id)
-    if resolved is not None and resolved.execution:
+    if resolved is not None and resolved.execution and resolved.body_digest:
         return Rejected("letter_redriven", {"execution": resolved.execution})
     if resolved is not None:
         return Applied(0, {"repeated": True})
@@ -35,6 +35,7 @@ def discard_letter(state: ClusterState, command: wire.DiscardLetter, changes: Ch
         reason=step_records.truncate(state, command.reason),
     )
     dead_letter_resolution.resolve(state, command.letter, changes, resolution)
+    repairs.on_letter_resolved(state, command.letter, changes)
     return Applied()
 
 
@@ -49,7 +50,11 @@ def previous_redrive_outcome(state: ClusterState, command: wire.SubmitExecution)
         return None
     if not resolved.execution:
         return Rejected("letter_discarded", {"by": resolved.actor})
-    if resolved.body_digest != fingerprint(command.body_digest):
+    if not resolved.body_digest:
+        # Another repair has taken the document over, but knows nothing of an edit.
+        if command.redrive.edited or not command.redrive.unless_superseded:
+            return Rejected("already_repaired", {"by": resolved.execution})
+    elif resolved.body_digest != fingerprint(command.body_digest):
         return Rejected("letter_redriven", {"execution": resolved.execution})
     return Applied(0, {"execution": resolved.execution, "state": "", "repeated": True})
 
@@ -73,3 +78,18 @@ def resolve_by_redrive(
         edit=edit,
     )
     dead_letter_resolution.resolve(state, redrive.letter, changes, resolution)
+    repairs.on_letter_resolved(state, redrive.letter, changes)
+
+
+def close_failure(state: ClusterState, command: wire.CloseFailure, changes: Changes) -> Outcome:
+    """Record that some dead letters and failed executions need no repair."""
+    if refusal := repairs.check(state, command.origin, command.repair):
+        return refusal
+    resolution = DeadLetterRecord(
+        execution=ExecutionId(command.covered_by),
+        actor=actor_text(command.actor),
+        reason=step_records.truncate(state, command.reason),
+    )
+    owner = (command.environment, command.process)
+    repairs.close(state, owner, command.repair, resolution, changes)
+    return Applied()

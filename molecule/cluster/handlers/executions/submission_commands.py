@@ -21,6 +21,7 @@ from molecule.cluster.rules.executions import (
     dead_letter_resolution,
     event_reruns,
     fencing,
+    repairs,
     resume_points,
 )
 from molecule.cluster.rules.scheduling import (
@@ -95,6 +96,8 @@ def submit_execution(
     refusal = _validate(state, command, version) or concurrent_retries.check(
         state, command, version
     )
+    if command.HasField("repair"):
+        refusal = refusal or repairs.check(state, command.origin, command.repair)
     is_resume = command.HasField("resume")
     if is_resume:
         refusal = refusal or resume_points.check(state, command)
@@ -130,11 +133,8 @@ def submit_execution(
         resume_points.start(state, execution, command.resume, changes)
     if is_redrive:
         facts["letter"] = command.redrive.letter.id
-        position = dead_letter_resolution.reserved_position(
-            state, command.redrive.letter, run_queues.key_of(execution)
-        )
-        if position:
-            ensure_progress(execution).key_serial = position
+    if execution.origin or is_redrive:
+        _inherit_key_position(state, execution, command)
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if data_loss_window.flag_submission(state, execution, command, taken) or (
@@ -154,10 +154,23 @@ def submit_execution(
                 item_queues.consume(state, execution, queue, item, changes)
     if is_redrive:
         dead_letter_commands.resolve_by_redrive(state, command, execution, changes)
+    if execution.origin:
+        repairs.on_accepted(state, execution, command, changes)
     if node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})
     outcome_facts = {"execution": execution.id, "state": str(execution.state)}
     return Applied(execution.token, outcome_facts)
+
+
+def _inherit_key_position(
+    state: ClusterState, execution: Execution, command: wire.SubmitExecution
+) -> None:
+    """Put a repair before the executions that its dead letters have kept waiting."""
+    letters = [command.redrive.letter] if command.HasField("redrive") else command.repair.letters
+    for letter in letters[:1]:
+        key = run_queues.key_of(execution)
+        if position := dead_letter_resolution.reserved_position(state, letter, key):
+            ensure_progress(execution).key_serial = position
 
 
 def is_new_and_admitted(

@@ -9,7 +9,8 @@ performed a `once` effect or ran a compensation.
 
 from typing import Final
 
-from molecule.cluster.rules.executions import child_executions
+from molecule.cluster.rules.executions import child_executions, repairs
+from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -17,6 +18,7 @@ from molecule.cluster.state.execution import EndedExecution, Execution
 from molecule.cluster.state.hashing import fingerprint
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
+from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -94,6 +96,9 @@ def on_accepted(
     """Start tracking a new execution if its event may be rerun."""
     if not execution.origin:
         execution.is_rerunnable = command.rerun_failed_before_ms > 0
+        if execution.is_rerunnable and state.rules_version >= repairs.RULES:
+            traits = run_queues.version_of(state, execution).traits
+            execution.lasting_effects += version_traits.MAY_REMOVE_OWN_ROWS in traits
         return
     original = state.ended.get(ExecutionId(execution.origin))
     if original is not None and original.rerun in (ALLOWED, RUNNING, BLOCKED):

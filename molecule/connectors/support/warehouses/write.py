@@ -18,6 +18,7 @@ from molecule.component.contract import (
 )
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.component.writes import APPENDS, Writes
 from molecule.connectors.support.warehouses.changes import ChangeReader
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
@@ -28,7 +29,7 @@ from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate
 from molecule.model import field_types
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.runtime.replicated_tables import TableState
@@ -116,6 +117,9 @@ class Write(TableStep):
         )
         self.has_fixed_target = self._table.fixed if self._table else not reads_rows
         self.appends = mode in (None, WriteMode.APPEND)
+        kind = WriteKind.REPLACE if mode is WriteMode.REPLACE else WriteKind.OVERWRITE
+        is_append = self.appends and not reader.are_events
+        self.writes = APPENDS if is_append else Writes(kind, by_row=True)
         self.runs_when_empty = mode is WriteMode.REPLACE and not reads_rows
 
     @staticmethod

@@ -23,7 +23,10 @@ WAIT: Final = Operation("wait", permission=GET_EXECUTION.permission, scope=Scope
 def as_call(request: d.SubmitRequest) -> ApiCall:
     """Return the call for a submission. Retries and tool calls are recorded as changes."""
     if request.retry_of:
-        return ApiCall(_RETRY, request.retry_of, {"version": request.version}, request.credentials)
+        consent = {"overwrite": True} if request.may_overwrite else {}
+        return ApiCall(
+            _RETRY, request.retry_of, {"version": request.version, **consent}, request.credentials
+        )
     arguments = {"environment": request.environment}
     operation = TOOL_CALL if request.credentials.tool else _SUBMIT
     return ApiCall(operation, request.process, arguments, request.credentials)

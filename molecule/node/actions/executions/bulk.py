@@ -8,9 +8,10 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
+from molecule.cluster.rules.executions.repairs import RULES as REPAIR_RULES
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.operations.base import ReasonArguments
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
@@ -23,7 +24,10 @@ from molecule.node.access import version_permissions
 from molecule.node.access.authorizer import BULK_PERMISSIONS
 from molecule.node.actions import change_reason
 from molecule.node.actions.executions import bulk_selection
-from molecule.node.operation_handlers import ActionCall, Read, View, handles_action
+from molecule.node.actions.executions.bulk_selection import Selection
+from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
+from molecule.node.actions.repair.planning import Repairs
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import new_execution_id
@@ -40,13 +44,13 @@ class BulkActions:
         *,
         forwarder: Forwarder,
         state: Callable[[], ClusterState],
-        read: Read,
+        repairs: Repairs,
         limits: Limits,
         now_ms: Callable[[], int],
     ) -> None:
         self._forwarder = forwarder
         self._state = state
-        self._read = read
+        self._repairs = repairs
         self._limits = limits
         self._now_ms = now_ms
 
@@ -77,25 +81,23 @@ class BulkActions:
         name = str(fields.get("id") or "") or f"bulk-{new_execution_id(self._now_ms())}"
         if name in self._state().controls.bulks:
             return name, {}
+        if action == bulk_actions.REPAIR and self._state().rules_version < REPAIR_RULES:
+            raise Conflict(
+                "repair needs the upgrade to be finalized: run `molecule upgrade finalize`, or use "
+                "`execution retry` and `deadletter redrive` until then"
+            )
+        items = BulkItems(self._repairs.start(), action, options) if action in WAYS else None
         selection = await bulk_selection.select_items(
-            self._read,
+            self._repairs.sources,
             action,
             filters,
             items_max=min(int(fields.get("max") or bulk_actions.ITEMS_MAX), bulk_actions.ITEMS_MAX),
-            page_size=self._limits.page_size_max,
         )
-        for process, environment, *_ in selection.kinds:
-            target = Resource(environment, process)
-            policy.require(actor, BULK_PERMISSIONS[action], target)
-            if version := options.get("version"):
-                version_permissions.require_version_choice(
-                    actor, self._state(), target, str(version)
-                )
-        if action == "retry" and fields.get("plan"):
-            await bulk_selection.add_past_effects(self._read, selection)
+        self._authorize(actor, action, selection, options)
         planned = bulk_selection.plan_view(action, selection, options)
         if fields.get("plan"):
-            return "", planned
+            plans = await items.describe(selection.items) if items else []
+            return "", {**planned, "effects": [*plans, *planned["effects"]]}
         if not selection.items:
             raise NotFound(f"the filter matches nothing that {action} applies to")
         command = c.BeginBulk(
@@ -111,6 +113,21 @@ class BulkActions:
         )
         await self._propose(c.Command(version=1, begin_bulk=command), name, within_s)
         return name, planned
+
+    def _authorize(
+        self, actor: Actor, action: str, selection: Selection, options: Mapping[str, Any]
+    ) -> None:
+        actions = [action]
+        if action == bulk_actions.REPAIR:
+            actions.append("discard" if options.get("dismiss") else "redrive")
+        for process, environment, *_ in selection.kinds:
+            target = Resource(environment, process)
+            for each in actions:
+                policy.require(actor, BULK_PERMISSIONS[each], target)
+            if version := options.get("version"):
+                version_permissions.require_version_choice(
+                    actor, self._state(), target, str(version)
+                )
 
     @handles_action(STOP_BULK_ACTION)
     async def _handle_stop(self, call: ActionCall[ReasonArguments]) -> View:

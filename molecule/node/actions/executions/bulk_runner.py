@@ -10,7 +10,7 @@ have no outcome.
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final, cast
+from typing import Final
 
 import orjson
 import structlog
@@ -25,15 +25,13 @@ from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.errors import MoleculeError, StorageFull, WitnessNode
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.base import ReasonArguments
-from molecule.model.operations.dead_letters import RedriveArguments
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
-from molecule.node.actions.executions.execution_retry import RetryBuilder
+from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
+from molecule.node.actions.repair.planning import Planning, Repairs
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication import protobuf_conversion
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import door_pb2 as d
 
 _log = structlog.get_logger()
 
@@ -41,8 +39,7 @@ _BATCH_SIZE: Final = 20
 _BATCH_BYTES: Final = 256 * 1024
 """The size limit of a batch. The first item is always included."""
 _IDLE_S: Final = 0.5
-_SUBMITTING_ACTIONS: Final = ("retry", "redrive")
-"""The actions that submit executions. They wait while maintenance mode rejects submissions."""
+_FIRST_PAUSE_S: Final = 0.02
 _ATTEMPTS_MAX: Final = 5
 """The number of attempts before an item with a retryable error is rejected.
 
@@ -63,16 +60,15 @@ class BulkRunner:
         state: Callable[[], ClusterState],
         propose: Propose,
         dead_letters: DeadLetterActions,
-        retries: RetryBuilder,
-        submitter: Submitter,
+        repairs: Repairs,
     ) -> None:
         self._epoch = epoch
         self._state = state
         self._propose = propose
         self._dead_letters = dead_letters
-        self._retries = retries
-        self._submitter = submitter
+        self._repairs = repairs
         self._not_before_s: dict[str, float] = {}
+        self._pause_s = 0.0
         self._failures: Counter[tuple[str, str]] = Counter()
 
     async def run(self) -> None:
@@ -104,10 +100,7 @@ class BulkRunner:
         for bulk_action in running:
             if self._not_before_s.get(bulk_action.id, 0.0) > loop.time():
                 continue
-            if (
-                bulk_action.action in _SUBMITTING_ACTIONS
-                and maintenance_mode.rejection(self._state()) is not None
-            ):
+            if bulk_action.action in WAYS and maintenance_mode.rejection(self._state()) is not None:
                 self._not_before_s[bulk_action.id] = loop.time() + _IDLE_S
                 continue
             item_interval_s = (
@@ -127,10 +120,10 @@ class BulkRunner:
             except MoleculeError as error:
                 deferred_error = error  # Do not let this action block the others.
                 continue
-            # If no item was processed, the cluster currently has no capacity for it.
-            self._not_before_s[bulk_action.id] = loop.time() + (
-                item_interval_s * done if done else _IDLE_S
-            )
+            # An item that waits for the one before it can usually start very soon.
+            pause_s = 0.0 if done else min(2 * self._pause_s or _FIRST_PAUSE_S, _IDLE_S)
+            self._not_before_s[bulk_action.id] = loop.time() + item_interval_s * done + pause_s
+            self._pause_s = pause_s
         if deferred_error is not None:
             raise deferred_error
         next_s = min(self._not_before_s.values(), default=0.0) - loop.time()
@@ -139,15 +132,15 @@ class BulkRunner:
     async def _process_batch(self, epoch: int, bulk_action: BulkAction, count: int) -> int:
         """Process up to `count` items, and return how many got an outcome."""
         steps: list[c.BulkStep] = []
-        size_bytes = 0
+        size_bytes, planning = 0, self._repairs.start()
         for item in bulk_commands.open_items(bulk_action, count):
             try:
-                step = await self._build_step(bulk_action, item)
+                step = await self._build_step(bulk_action, item, planning)
             except MoleculeError:
                 if not steps:
                     raise
                 break  # Commit the earlier items, but let no later item overtake this one.
-            if self._waits_for_capacity(step.command):
+            if step is None or self._waits_for_capacity(step.command):
                 # Proposing it repeatedly while there is no capacity would fill the log.
                 break
             size_bytes += step.ByteSize()
@@ -165,13 +158,16 @@ class BulkRunner:
         is_new = command.HasField("submit_execution")
         return is_new and submission_commands.is_overloaded(self._state(), command.submit_execution)
 
-    async def _build_step(self, bulk_action: BulkAction, item: str) -> c.BulkStep:
+    async def _build_step(
+        self, bulk_action: BulkAction, item: str, planning: Planning
+    ) -> c.BulkStep | None:
         """Build the `BulkStep` that holds the command for one item of a bulk action.
 
-        After a permanent error, the `BulkStep` records the item as rejected instead.
+        After a permanent error, the `BulkStep` records the item as rejected instead. None means
+        that the item waits for another execution.
         """
         try:
-            command = await self._build_command(bulk_action, item)
+            command = await self._build_command(bulk_action, item, planning)
         except MoleculeError as error:
             self._failures[bulk_action.id, item] += 1
             is_given_up = self._failures[bulk_action.id, item] >= _ATTEMPTS_MAX
@@ -184,30 +180,26 @@ class BulkRunner:
         except Exception as error:  # noqa: BLE001
             _log.exception("bulk_item_failed", bulk=bulk_action.id, item=item)
             return c.BulkStep(item=item, refused="internal", detail=type(error).__name__)
+        if command is None:
+            return None
         command.version = 1
         return c.BulkStep(item=item, command=command)
 
-    async def _build_command(self, bulk_action: BulkAction, item: str) -> c.Command:
+    async def _build_command(
+        self, bulk_action: BulkAction, item: str, planning: Planning
+    ) -> c.Command | None:
         actor = Actor(ActorKind(bulk_action.actor_kind), bulk_action.actor_name)
         options = orjson.loads(bulk_action.options or b"{}")
         match bulk_action.action:
-            case "retry":
+            case action if action in WAYS:
                 # A fixed idempotency key gives the same execution, whichever leader submits it.
-                submission = d.Submission(idempotency_key=f"{bulk_action.id}/{item}")
-                version = str(options.get("version") or "")
-                request = d.SubmitRequest(retry_of=item, submissions=[submission], version=version)
-                filled = await self._retries.build_request(request)
-                return c.Command(
-                    submit_execution=await self._submitter.prepare_command(actor, filled)
+                return await BulkItems(planning, action, options).command(
+                    actor, item, key=f"{bulk_action.id}/{item}", reason=bulk_action.reason
                 )
             case "discard":
                 reason = ReasonArguments(reason=bulk_action.reason)
                 discard = await self._dead_letters.discard_command(actor, item, reason)
                 return c.Command(discard_letter=discard)
-            case "redrive":
-                fields = cast("RedriveArguments", {**options, "reason": bulk_action.reason})
-                redrive = await self._dead_letters.redrive_command(actor, item, fields)
-                return c.Command(submit_execution=redrive)
             case _:
                 answer = str(options.get("answer", ""))
                 return self._execution_command(

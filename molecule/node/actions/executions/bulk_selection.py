@@ -13,20 +13,19 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.naming import part_ids
 from molecule.model.operations.base import ReadOperation
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS
-from molecule.model.operations.executions import GET_REPEATS, LIST_EXECUTIONS
+from molecule.model.operations.executions import GET_EXECUTION, LIST_EXECUTIONS
 from molecule.model.runtime import bulk_actions
+from molecule.node.access import visibility
+from molecule.node.actions.repair.bulk_items import WAYS
+from molecule.node.actions.repair.sources import RepairSources
 from molecule.node.operation_handlers import Read, View
-from molecule.node.queries.executions.past_effects import read_past_effects
 
 _SCANNED_MAX: Final = 50_000
-_DEAD_LETTERS_SCANNED_MAX: Final = 1_000_000
+_OLDEST_SCANNED_MAX: Final = 1_000_000
 _SAMPLES: Final = 5
-_INSPECTED_MAX: Final = 1_000
-"""How many executions the plan of a retry checks for effects."""
-_CHAINS_MAX: Final = 100
-"""How many of those may be retries themselves, whose earlier attempts take longer to find."""
 _KINDS: Final = 20
 _RATE: Final = re.compile(r"([1-9][0-9]{0,5})/([smh])")
 _SPANS: Final = {"s": 1_000, "m": 60_000, "h": 3_600_000}
@@ -47,12 +46,8 @@ class Selection:
     samples: list[View] = field(default_factory=list)
     kinds: Counter[tuple[str, ...]] = field(default_factory=Counter)
     running: int = 0
-    origins: dict[str, str] = field(default_factory=dict)
-    repeating: int = 0
-    """The number of items for which a retry would repeat one of `repeated_steps`."""
-    repeated_steps: dict[str, None] = field(default_factory=dict)
-    unchecked: int = 0
-    """The number of items whose effects are not known."""
+    ages: dict[str, tuple[int, int] | str] = field(default_factory=dict)
+    """For each item, its time and serial of acceptance, or else the execution that has them."""
     in_doubt: int = 0
     verifiable: Counter[str] = field(default_factory=Counter)
     """The number of in-doubt effects that can be verified with the target system, by process."""
@@ -71,7 +66,7 @@ def parse_rate(text: str) -> tuple[int, int]:
 
 
 async def select_items(
-    read: Read, action: str, filters: Mapping[str, str], *, items_max: int, page_size: int
+    sources: RepairSources, action: str, filters: Mapping[str, str], *, items_max: int
 ) -> Selection:
     """Return the items that the action applies to.
 
@@ -92,7 +87,11 @@ async def select_items(
             f"the filter {empty[0]} is empty: give it a value or leave it out", field="filter"
         )
     is_for_dead_letters = action in bulk_actions.DEAD_LETTER_ACTIONS
-    search_filters = _DEAD_LETTER_FILTERS if is_for_dead_letters else _EXECUTION_FILTERS
+    search_filters: tuple[str, ...] = (
+        _DEAD_LETTER_FILTERS if is_for_dead_letters else _EXECUTION_FILTERS
+    )
+    if action == bulk_actions.REPAIR:
+        search_filters = (*search_filters, "execution")
     unknown = sorted(set(filters) - {*search_filters, *_LOCAL_FILTERS})
     if unknown:
         # Ignoring an unknown filter would widen the selection.
@@ -102,10 +101,14 @@ async def select_items(
     query |= {
         "state": "open" if is_for_dead_letters else _state_filter(action, filters.get("state", ""))
     }
-    query |= {"limit": str(page_size)}
-    if is_for_dead_letters:
-        return await _select_dead_letters(read, query, filters, items_max)
-    selection = Selection()
+    query |= {"limit": str(sources.page_size)}
+    selection, read = Selection(), sources.reads.read
+    if is_for_dead_letters or action in WAYS:
+        await _select_oldest(sources, action, selection, query, filters)
+        if action in WAYS:
+            await _sort_by_source(sources, selection)
+        del selection.items[items_max:]
+        return selection
     async for _, views in _pages(read, LIST_EXECUTIONS, query, _SCANNED_MAX):
         for view in views:
             if _matches(view, filters):
@@ -115,20 +118,65 @@ async def select_items(
     return selection
 
 
-async def _select_dead_letters(
-    read: Read, query: dict[str, str], filters: Mapping[str, str], items_max: int
-) -> Selection:
-    """Select the oldest matches. One load may leave more of them than can be counted in time."""
-    selection, query = Selection(), {**query, "for_bulk": "true"}
-    async for has_more, views in _pages(read, LIST_DEAD_LETTERS, query, _DEAD_LETTERS_SCANNED_MAX):
-        for view in views:
-            if _matches(view, filters):
-                _add_match(selection, view, is_oldest=False)
-        if has_more and selection.matching >= _SCANNED_MAX:
-            selection.is_partial = True
-            break
-    del selection.items[items_max:]
-    return selection
+async def _select_oldest(
+    sources: RepairSources,
+    action: str,
+    selection: Selection,
+    query: dict[str, str],
+    filters: Mapping[str, str],
+) -> None:
+    """Select the oldest open failures. An outage may leave more than can be counted in time."""
+    letters = {**query, "state": "open", "for_bulk": "true"}
+    searches = [] if action == "retry" else [(LIST_DEAD_LETTERS, letters)]
+    if action == bulk_actions.REPAIR and (name := query.get("execution")):
+        named = await sources.reads.read(GET_EXECUTION, part_ids.parent_of(name) or name, {})
+        searches = []
+        for each in (await sources.reads.executions.retries.attempts(named)).every:
+            for view in visibility.filter_views(filter(None, [await sources.view(each)])):
+                if view["state"] in bulk_actions.EXECUTION_ACTIONS[action] and _is_open(
+                    view, filters
+                ):
+                    _add_match(selection, view, is_oldest=False)
+                if view["dead_letters"]:
+                    searches.append((LIST_DEAD_LETTERS, {**letters, "execution": each}))
+    elif action not in bulk_actions.DEAD_LETTER_ACTIONS:
+        searches.append((LIST_EXECUTIONS, {"superseded": "false", **query, "sort": "accepted"}))
+    for search, criteria in searches:
+        enough = selection.matching + _SCANNED_MAX
+        async for has_more, views in _pages(
+            sources.reads.read, search, criteria, _OLDEST_SCANNED_MAX
+        ):
+            for view in views:
+                if _is_open(view, filters):
+                    _add_match(selection, view, is_oldest=False)
+            if has_more and selection.matching >= enough:
+                selection.is_partial = True
+                break
+
+
+def _is_open(view: View, filters: Mapping[str, str]) -> bool:
+    is_stored = view.get("durability", "durable") == "durable"
+    return is_stored and not view.get("repaired") and _matches(view, filters)
+
+
+def _age(view: View) -> tuple[int, int] | str:
+    if view.get("origin") == view["id"]:
+        return view["accepted_at_ms"], view.get("serial", 0)
+    return view.get("origin") or view["execution"] or (view["at_ms"], 0)
+
+
+async def _sort_by_source(sources: RepairSources, selection: Selection) -> None:
+    """Order the items by the acceptance of their first execution, and else keep their order."""
+    ages = {}
+    for item in selection.items:
+        age = selection.ages[item]
+        while isinstance(age, str):
+            if age not in selection.ages:
+                view = await sources.view(age)
+                selection.ages[age] = _age(view) if view else (0, 0)
+            age = selection.ages[age]
+        ages[item] = age
+    selection.items.sort(key=ages.__getitem__)
 
 
 async def _pages(
@@ -146,39 +194,6 @@ async def _pages(
     raise Conflict(
         f"the search returned more than {scanned_max} items: narrow the filter, for example by time"
     )
-
-
-async def add_past_effects(read: Read, selection: Selection) -> None:
-    """Count the selected executions for which a retry would repeat a `once` effect."""
-    selection.unchecked = len(selection.items[_INSPECTED_MAX:])
-    chains_left = _CHAINS_MAX
-    for item in selection.items[:_INSPECTED_MAX]:
-        origin = selection.origins[item]
-        if origin == item or not chains_left:
-            past = await read_past_effects(read, dict.fromkeys((origin, item)))
-            steps, is_complete = list(past.once), past.is_complete and origin == item
-        else:
-            chains_left -= 1
-            repeats = await read(GET_REPEATS, item, {})  # This covers its earlier attempts.
-            steps, is_complete = repeats["steps"], repeats["is_complete"]
-        selection.repeating += bool(steps)
-        selection.repeated_steps.update(dict.fromkeys(steps))
-        selection.unchecked += not (steps or is_complete)
-
-
-def _repeat_warnings(selection: Selection) -> list[str]:
-    warnings = []
-    if selection.repeating:
-        warnings.append(
-            f"{selection.repeating} may have had an effect in a step that must not happen twice "
-            f"({', '.join(selection.repeated_steps)}), which a retry runs again: only a target "
-            "that honours effect keys ignores the duplicate"
-        )
-    if selection.unchecked:
-        warnings.append(
-            f"{selection.unchecked} could not be checked for effects that a retry would repeat"
-        )
-    return warnings
 
 
 def _state_filter(action: str, requested: str) -> str:
@@ -213,7 +228,7 @@ def _add_match(selection: Selection, view: View, *, is_oldest: bool) -> None:
     names = ("process", "environment", "state", "step", "error_code")
     selection.kinds[tuple(str(view.get(name) or "") for name in names)] += 1
     selection.running += view["state"] == "ASSIGNED"
-    selection.origins[view["id"]] = view.get("origin") or view["id"]
+    selection.ages[view["id"]] = _age(view)
     selection.in_doubt += len(view.get("doubts", ()))
     if verifiable := sum(effect["verifiable"] for effect in view.get("doubts", ())):
         selection.verifiable[str(view.get("process"))] += verifiable
@@ -267,8 +282,8 @@ def describe_consequences(
                 ),
                 f"{selection.in_doubt} in-doubt effects remain unresolved",
             ]
-        case "retry":
-            return _repeat_warnings(selection)
+        case "retry" | "redrive" | bulk_actions.REPAIR:
+            return []  # Each item has a plan of its own.
         case "resolve":
             answer = options.get("answer") or "(none given)"
             again = "; they will be sent again" if answer == "not_done" else ""
@@ -288,8 +303,6 @@ def describe_consequences(
                 "they end as FAILED; their effects on external systems remain",
                 f"{selection.in_doubt} in-doubt effects remain unresolved",
             ]
-        case "redrive":
-            return ["each document resumes where it stopped; earlier steps are not repeated"]
         case _:
             return [
                 (

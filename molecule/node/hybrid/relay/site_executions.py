@@ -44,6 +44,7 @@ class SiteExecutions:
                 process=relayed.process,
                 version=relayed.version,
                 retry_of=relayed.retry_of,
+                may_overwrite=relayed.may_overwrite,
                 wait_ms=relayed.wait_ms,
                 submissions=map(_submission, relayed.submissions),
             )

@@ -24,7 +24,7 @@ from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import why_and_failover_reports
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.retries import RetryIndex
-from molecule.node.queries.executions.sorted_search import sorted_page
+from molecule.node.queries.executions.sorted_search import finished_view, sorted_page
 from molecule.node.queries.records import journal_matches
 from molecule.node.submission import listener_requests
 from molecule.storage.row_types import TextSearch
@@ -85,9 +85,7 @@ class ExecutionQueries:
                 cursor=search.history_cursor,
                 limit=search.limit - len(items),
             )
-            items += [
-                volatile_execution_views.strip_timeline(orjson.loads(row.body)) for row in page.rows
-            ]
+            items += [finished_view(self._state(), row) for row in page.rows]
             cursor = execution_search.wrap_history_cursor(page.cursor)
         if search.key:
             items, cursor = await self._by_key(search, items), ""
@@ -104,7 +102,7 @@ class ExecutionQueries:
         if ended is None or (search.only is not None and execution not in search.only):
             return []
         is_superseded = ended.state == "FAILED" and execution in search.retried
-        view = volatile_execution_views.strip_timeline(orjson.loads(ended.body))
+        view = finished_view(state, ended)
         return [view] if search.superseded in (None, is_superseded) else []
 
     @handles_read(GET_EXECUTION)
@@ -117,7 +115,7 @@ class ExecutionQueries:
         ended = await self._store.history_one(name)
         if ended is None:
             raise self._not_found_error(name)
-        return volatile_execution_views.strip_timeline(orjson.loads(ended.body))
+        return finished_view(state, ended)
 
     def _not_found_error(self, name: str) -> NotFound:
         if volatile_execution_views.is_volatile_id(name):

@@ -17,6 +17,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.model.errors import InvalidInput
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.operation_handlers import View
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.search import SCANNED_AT_ONCE, Search
@@ -26,6 +27,15 @@ from molecule.storage.row_types import HistoryRow
 
 _TIME_FIELDS: Final = ("accepted", "ended", "duration")
 _INTEGER_MAX: Final = 2**63 - 1
+
+
+def finished_view(state: ClusterState, row: HistoryRow) -> dict[str, Any]:
+    """Return a finished execution as the API shows it."""
+    view = volatile_execution_views.strip_timeline(orjson.loads(row.body))
+    record = state.repairs.get(row.execution)
+    if record is not None and record.is_closed and row.state != ExecutionState.COMPLETED:
+        view |= {"repaired": True, "repaired_by": record.successor}
+    return view
 
 
 async def sorted_page(
@@ -49,7 +59,7 @@ async def sorted_page(
     }
     if search.includes_history:
         for row in await reports.sorted_rows(search.history_query, order, wanted):
-            view = volatile_execution_views.strip_timeline(orjson.loads(row.body))
+            view = finished_view(state, row)
             matches[row.execution] = (order.key(row), view)
     ordered = sorted(matches.values(), key=itemgetter(0), reverse=order.descending)
     page = ordered[: search.limit]

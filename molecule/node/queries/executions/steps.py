@@ -19,6 +19,7 @@ from molecule.model.operations.executions import (
     GET_STEPS,
 )
 from molecule.model.runtime import document_samples, failed_steps
+from molecule.model.runtime.version_traits import LOADS, MAY_LOAD
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import load_progress
@@ -139,7 +140,8 @@ class StepQueries:
         attempts = await self._executions.retries.attempts(execution)
         past = await read_past_effects(self._read_timeline, attempts.every)
         version = self._state().versions.get((execution["process"], execution["version"]))
-        is_load = not execution.get("begins_at") and past.is_load(version.traits if version else ())
+        loading = {LOADS, *(MAY_LOAD + step for step in past.expanded)}
+        is_load = version and not (execution.get("begins_at") or loading.isdisjoint(version.traits))
         has_failed_midway = execution["state"] == "FAILED" and bool(past.once) and not past.undone
         return {
             "execution": name,

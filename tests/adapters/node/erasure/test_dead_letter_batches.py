@@ -1,6 +1,7 @@
 """Each dead letter of a batch is listed, exported, resolved, purged and erased on its own."""
 
 import zlib
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -147,7 +148,7 @@ async def test_a_bulk_action_takes_the_oldest_of_too_many_to_count(site, gateway
     monkeypatch.setattr(bulk_selection, "_SCANNED_MAX", 10)
     await reject(site.node, 25)
     selection = await bulk_selection.select_items(
-        site.reads.read, "discard", {"execution": "load"}, items_max=7, page_size=5
+        replace(gateway.repairs.sources, page_size=5), "discard", {"execution": "load"}, items_max=7
     )
     assert (selection.items, selection.is_partial) == ((await listed(gateway))[:7], True)
 

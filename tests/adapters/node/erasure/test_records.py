@@ -14,7 +14,6 @@ from molecule.model.operations.erasure import ERASE, EXPORT_DATA, PLACE_HOLD, RE
 from molecule.model.records.id_lists import IdList
 from molecule.model.records.journal import Heading, JournalWriter, Kind, key_digest, key_digests
 from molecule.node.access.draft_records import Draft
-from molecule.node.actions.executions.execution_retry import RetryBuilder
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.erasure import coverage
 from molecule.node.erasure.content import plain_text
@@ -22,7 +21,6 @@ from molecule.node.erasure.records import ERASURES
 from molecule.node.leader.assignment_messages import erasure_serial
 from molecule.storage.schema import TABLES
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import journal_encoding
 from molecule.worker.node_client.assignment_client import AssignmentClient
@@ -249,9 +247,8 @@ async def test_a_resume_is_given_up_only_on_request_and_a_retry_needs_new_keys(s
     assert reasons(await site.act(ERASE, **person(5))) == {("record", "resumable")}
     await erase(site, 5, cancel=True)
     assert orjson.loads((await node.store.history_one("load")).body)["error"] == "no (erased)"
-    builder = RetryBuilder(reads=site.reads, store=node.store, payloads=node.payloads)
     with pytest.raises(Conflict, match="--repeat"):
-        await builder.build_request(d.SubmitRequest(retry_of="load"))
+        await GatewayFixture(node).retry("load")
 
 
 async def test_a_hold_keeps_records_and_an_outdated_copy_is_rejected(site):

@@ -6,13 +6,13 @@ import pytest
 
 from molecule.config import Limits
 from molecule.engine.control import corrected_records
-from molecule.engine.control.start_at_step import RedriveRequest, check_redrive
 from molecule.model.encoding import payload
 from molecule.model.errors import Conflict, InvalidInput
 from tests.fakes import records
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, documents
 from tests.fakes.load_history import LoadHistory
+from tests.fakes.repair_plans import RedriveRequest, check_redrive
 
 CSV = "row,amount\na,1\nb\nc,2\nd,3,extra\ne,4\n"
 SPLIT = "{id: rows, type: split, format: csv, on_error: dead_letter}"

@@ -11,7 +11,8 @@ pytestmark = pytest.mark.slow
 READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM orders ORDER BY id}"
 INSERT = "{id: keep, type: sql.insert, connection: db, table: copies, exactly_once: true}"
 UPSERT = INSERT.replace("insert", "upsert, match: id")
-CLEAR = "{id: clear, type: sql.execute, connection: db, statement: DELETE FROM copies}"
+CLEAR = "{id: clear, type: sql.execute, connection: db, statement: DELETE FROM copies, "
+CLEAR += "write_kind: clear}"
 READERS = {
     "query": READ,
     "cursor": READ[:-1] + ", cursor: id}",
@@ -49,6 +50,7 @@ async def test_retries_append_each_row_once_although_its_position_changes(shop, 
     [
         (READERS["cursor"], UPSERT),
         (CLEAR, READ, INSERT),
+        (CLEAR.replace("write_kind: clear", "detect_refresh: true"), READ, INSERT),
         (CLEAR[:-1] + ", exactly_once: true}", READ, INSERT),
     ],
 )

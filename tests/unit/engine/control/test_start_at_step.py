@@ -4,13 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.engine.control import start_at_step
-from molecule.engine.control.start_at_step import RedriveRequest
 from molecule.engine.protocol.instructions import FailedDocument
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, at_points, documents, never
+from tests.fakes.repair_plans import RedriveRequest, check_redrive
 from tests.fakes.target import Target
 
 COMPLETED = ExecutionState.COMPLETED
@@ -153,7 +152,7 @@ def request_redrive(
     begins_at: str, stood_at: str, failed_at: str = "", *, error: tuple[str, str] = ("data", "")
 ) -> None:
     asked = RedriveRequest(begins_at, stood_at, failed_at or stood_at, *error, may_repeat=False)
-    start_at_step.check_redrive(PROCESS, asked)
+    check_redrive(PROCESS, asked)
 
 
 @pytest.mark.parametrize(
@@ -165,14 +164,14 @@ def test_an_invalid_start_step_is_refused_with_the_enclosing_step(step: str, who
 
 
 @pytest.mark.parametrize(
-    ("option", "steps"), [("", ": loop/post;"), ("input: previous,", ": loop/put, loop/post;")]
+    ("option", "steps"), [("", ": loop/post\\."), ("input: previous,", ": loop/put, loop/post\\.")]
 )
 def test_a_redrive_of_a_loop_names_the_effects_of_earlier_iterations(option, steps) -> None:
     body = "{id: bad, type: map, to: n}, {id: put, type: target.put}, {id: post, type: target.tell}"
     loop = f"{{id: loop, type: repeat, until: done, max: 3, {option} steps: [{body}]}}"
     asked = RedriveRequest("loop", "loop/bad", "loop/bad", "data", "", may_repeat=False)
     with pytest.raises(Conflict, match=steps):
-        start_at_step.check_redrive(a_process(f"steps: [{loop}]").definition, asked)
+        check_redrive(a_process(f"steps: [{loop}]").definition, asked)
 
 
 def test_going_on_behind_what_was_done_needs_no_agreement() -> None:
@@ -197,7 +196,7 @@ def test_effects_that_would_happen_again_ask_for_agreement(
         request_redrive(begins_at, stood_at, failed_at)
     assert refused.value.facts["steps"] == steps
     agreed = RedriveRequest(begins_at, stood_at, failed_at, "data", "", may_repeat=True)
-    start_at_step.check_redrive(PROCESS, agreed)
+    check_redrive(PROCESS, agreed)
 
 
 def test_a_repeat_that_gave_up_has_done_what_is_in_it() -> None:
@@ -214,7 +213,7 @@ steps:
     assert execution.run().state is COMPLETED
     (letter,) = execution.letters
     with pytest.raises(Conflict, match="poll/book"):
-        start_at_step.check_redrive(process.definition, redrive_request(letter))
+        check_redrive(process.definition, redrive_request(letter))
 
 
 def test_a_redrive_that_would_repeat_a_finally_effect_is_refused() -> None:
@@ -227,7 +226,7 @@ def test_a_redrive_that_would_repeat_a_finally_effect_is_refused() -> None:
     execution = failed_once(steps)
     asked = RedriveRequest("safe/bad", "safe/bad", "safe/bad", "permanent", "", may_repeat=False)
     with pytest.raises(Conflict, match="safe/after"):
-        start_at_step.check_redrive(execution.process.definition, asked)
+        check_redrive(execution.process.definition, asked)
 
 
 @pytest.mark.parametrize(
@@ -246,7 +245,7 @@ def test_a_redrive_is_refused_when_only_the_output_of_a_sent_effect_failed() -> 
     (letter,) = execution.letters
     assert execution.target.step_counts() == {"bad": 1}
     with pytest.raises(Conflict, match="bad"):
-        start_at_step.check_redrive(execution.process.definition, redrive_request(letter))
+        check_redrive(execution.process.definition, redrive_request(letter))
 
 
 TRIP = """
@@ -272,11 +271,9 @@ def test_a_document_does_not_go_on_behind_what_was_taken_back(shape: str) -> Non
     flight = path.replace("bad", "flight")
     assert execution.target.step_counts()[f"{flight}/cancel"] == 2
     with pytest.raises(Conflict, match="may have been compensated") as refused:
-        start_at_step.check_redrive(process.definition, redrive_request(letter, finish.state))
+        check_redrive(process.definition, redrive_request(letter, finish.state))
     assert refused.value.facts["steps"] == flight
-    start_at_step.check_redrive(
-        process.definition, redrive_request(letter)
-    )  # somebody named the step
+    check_redrive(process.definition, redrive_request(letter))  # somebody named the step
 
 
 def test_a_redrive_inside_a_compensated_try_is_refused() -> None:
@@ -296,10 +293,10 @@ steps:
     inside, behind = execution.letters
     assert execution.target.step_counts()["safe/flight/cancel"] == 2
     with pytest.raises(Conflict, match="may have been compensated") as refused:
-        start_at_step.check_redrive(process.definition, redrive_request(inside, COMPLETED))
+        check_redrive(process.definition, redrive_request(inside, COMPLETED))
     assert refused.value.facts["steps"] == "safe/flight"
     # What was caught before it is as the process wants it.
-    start_at_step.check_redrive(process.definition, redrive_request(behind, COMPLETED))
+    check_redrive(process.definition, redrive_request(behind, COMPLETED))
 
 
 def test_an_error_that_was_raised_again_hides_no_effect_of_its_catch() -> None:
@@ -322,7 +319,7 @@ steps:
         "", letter.stood_at, letter.failure.step, "permanent", "permanent", False
     )
     with pytest.raises(Conflict, match="told"):
-        start_at_step.check_redrive(process.definition, asked)
+        check_redrive(process.definition, asked)
 
 
 def test_a_called_process_whose_result_becomes_a_field_is_begun_only_as_a_whole() -> None:
@@ -330,4 +327,4 @@ def test_a_called_process_whose_result_becomes_a_field_is_begun_only_as_a_whole(
     process = a_process(steps, called=CALLED)
     asked = RedriveRequest("other/bad", "other/bad", "other/bad", "permanent", "permanent", True)
     with pytest.raises(InvalidInput, match="start at other"):
-        start_at_step.check_redrive(process.definition, asked)
+        check_redrive(process.definition, asked)

@@ -5,8 +5,6 @@ from typing import Any
 
 import pytest
 
-from molecule.engine.control import start_at_step
-from molecule.engine.control.start_at_step import RedriveRequest
 from molecule.engine.protocol.instructions import Finish
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict
@@ -15,6 +13,7 @@ from tests.fakes.dispatching_execution import PayloadReplica
 from tests.fakes.distributed_execution import DistributedExecution
 from tests.fakes.executions import a_process, at_points, documents
 from tests.fakes.keyed_execution import KeyedExecution
+from tests.fakes.repair_plans import RedriveRequest, check_redrive
 from tests.fakes.target import Target
 from tests.unit.cluster.builders import Replica
 
@@ -103,6 +102,6 @@ def test_a_redrive_through_a_diff_step_needs_permission_to_repeat() -> None:
     definition = a_process(f"steps: [{bad}, {DIFF}, {{id: put, type: target.put}}]").definition
     asked = RedriveRequest("bad", "bad", "bad", "raised", "X", may_repeat=False)
     with pytest.raises(Conflict, match="changes"):
-        start_at_step.check_redrive(definition, asked)
-    start_at_step.check_redrive(definition, replace(asked, may_repeat=True))
-    start_at_step.check_redrive(definition, replace(asked, begins_at="put"))
+        check_redrive(definition, asked)
+    check_redrive(definition, replace(asked, may_repeat=True))
+    check_redrive(definition, replace(asked, begins_at="put"))

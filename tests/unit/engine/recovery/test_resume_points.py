@@ -14,9 +14,12 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict
 from molecule.model.runtime import failed_steps
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.repair.facts import RepairRequest, SavedPosition, Way
+from molecule.repair.past_effects import PastEffects
 from molecule.worker.node_client import step_samples
 from molecule.worker.security.redaction import Redactor
 from tests.fakes.executions import Crash, Execution, a_process, at_points, documents, never
+from tests.fakes.repair_plans import require_way
 from tests.fakes.target import Target
 
 INNER = """[
@@ -145,7 +148,9 @@ def test_a_version_may_change_settings_and_later_steps_only() -> None:
 
     def check(steps: str) -> None:
         definition = a_process(f"steps: {steps}\n").definition
-        version_checks.check_resume(definition, point.step, point.outline_length, point.outline)
+        position = SavedPosition("", point.step, point.outline)
+        request = RepairRequest(ways=(Way.RESUME,))
+        require_way(definition, request, state="FAILED", version="v0", position=position)
 
     check(INNER.replace("body: reply", "body: n").replace("id: behind", "id: other"))
     with pytest.raises(Conflict, match="up to bad"):
@@ -155,9 +160,10 @@ def test_a_version_may_change_settings_and_later_steps_only() -> None:
 def test_new_keys_need_consent_for_idempotent_steps_that_had_an_effect() -> None:
     steps = "[{id: a, type: target.put}, {id: b, type: target.put, effect_key: n}]"
     definition = a_process(f"steps: {steps}\n").definition
-    version_checks.check_new_keys(definition, [])
+    request = RepairRequest(ways=(Way.RERUN,), has_new_keys=True)
+    require_way(definition, request, state="FAILED")
     with pytest.raises(Conflict, match=r"new work: a; .* that key: b"):
-        version_checks.check_new_keys(definition, None)
+        require_way(definition, request, state="FAILED", past=PastEffects(is_complete=False))
 
 
 @pytest.mark.parametrize(

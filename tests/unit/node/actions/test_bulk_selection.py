@@ -7,7 +7,6 @@ import pytest
 from molecule.model.errors import InvalidInput
 from molecule.node.actions.executions.bulk_selection import (
     Selection,
-    View,
     describe_consequences,
     select_items,
 )
@@ -29,9 +28,6 @@ def test_a_plan_to_resolve_says_when_no_target_can_be_asked() -> None:
 
 
 async def test_empty_filter_is_refused_and_finds_nothing() -> None:
-    async def read(_resource: str, _name: str, _query: object) -> View:
-        raise AssertionError
-
     filters = {"environment": "prod", "process": ""}
     with pytest.raises(InvalidInput, match="the filter process is empty"):
-        await select_items(read, "cancel", filters, items_max=10, page_size=10)
+        await select_items(None, "cancel", filters, items_max=10)

@@ -100,6 +100,7 @@ def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
         freshness=freshness,
         guard=guard,
         submitter=anything,
+        repairs=anything,
         queries=anything,
         replica=anything,
         store=anything,

@@ -9,11 +9,11 @@ from molecule.cluster.handlers.executions import submission_commands
 from molecule.model.errors import InvalidInput, NoLeader, NotFound, StorageFull, Unavailable
 from molecule.node.actions.executions.bulk_runner import BulkRunner
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
-from molecule.node.actions.executions.execution_retry import RetryBuilder
+from molecule.node.actions.repair.bulk_items import BulkItems
 from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.actions.executions.test_dead_letters import left
-from tests.adapters.node.gateway_fixture import GatewayFixture, query_dispatcher
+from tests.adapters.node.gateway_fixture import GatewayFixture, query_dispatcher, repairs_of
 from tests.adapters.node.one_node import OneNode
 
 
@@ -27,7 +27,7 @@ def work(node: OneNode, *, cut_off: list[bool] | None = None) -> BulkRunner:
         ask_worker=node.ask_worker,
         limits=node.limits,
     )
-    reads = query_dispatcher(node)
+    repairs = repairs_of(node, query_dispatcher(node), submit)
 
     async def propose(commands: Any) -> Any:
         if cut_off and cut_off.pop(0):
@@ -39,16 +39,9 @@ def work(node: OneNode, *, cut_off: list[bool] | None = None) -> BulkRunner:
         state=lambda: node.state,
         propose=propose,
         dead_letters=DeadLetterActions(
-            state=lambda: node.state,
-            reads=reads,
-            payloads=node.payloads,
-            forwarder=node.forwarder,
-            submitter=submit,
-            ask_worker=node.ask_worker,
-            limits=node.limits,
+            repairs=repairs, forwarder=node.forwarder, limits=node.limits
         ),
-        retries=RetryBuilder(reads=reads, store=node.store, payloads=node.payloads),
-        submitter=submit,
+        repairs=repairs,
     )
 
 
@@ -143,7 +136,7 @@ async def test_a_bulk_retry_waits_for_capacity_without_filling_the_log(
     working = work(node)
     with monkeypatch.context() as patched:
         if full == "disk":
-            patched.setattr(working._submitter, "_check_disk", no_room)
+            patched.setattr(working._repairs.submitter, "_check_disk", no_room)
         else:
             patched.setattr(
                 submission_commands, "limit_reached", lambda *_: "pending_executions_max"
@@ -181,10 +174,10 @@ async def test_an_item_that_nobody_can_read_ends_no_leader(
     await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
     result = await begin(gateway, "retry")
 
-    async def fail(*_: object) -> None:
+    async def fail(*_: object, **__: object) -> None:
         raise KeyError("origin")
 
-    monkeypatch.setattr(RetryBuilder, "build_request", fail)
+    monkeypatch.setattr(BulkItems, "command", fail)
     await work(node).tick()
     assert await outcomes(gateway, result["id"]) == [("e1", "internal")]
 
@@ -199,10 +192,10 @@ async def test_an_action_that_must_wait_holds_no_other_up(
     await node.submit("e2")
     await begin(gateway, "cancel", id="b2")
 
-    async def fail(*_: object) -> None:
+    async def fail(*_: object, **__: object) -> None:
         raise Unavailable("its documents are on a node that is down")
 
-    monkeypatch.setattr(RetryBuilder, "build_request", fail)
+    monkeypatch.setattr(BulkItems, "command", fail)
     with pytest.raises(Unavailable):
         await work(node).tick()
     assert await outcomes(gateway, "b2") == [("e2", "done")]

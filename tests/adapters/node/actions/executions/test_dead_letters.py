@@ -1,10 +1,12 @@
 """Listing, showing, discarding, editing and redriving dead letters."""
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from molecule.model.document import Document
+from molecule.model.effect import Effect
 from molecule.model.encoding import payload
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming.ids import DocumentId, ExecutionId
@@ -66,7 +68,6 @@ async def test_a_discarded_dead_letter_shows_who_discarded_it_and_why(
     assert (await gateway.read("deadletter", second))["state"] == "open"
     assert await gateway.act("discard", first) == shown
     assert "documents" not in await gateway.act("discard", first, show=False)
-    gateway.node.replies = [w.WorkerReply()]
     assert "documents" not in await gateway.act("redrive", first, plan=True, show=False)
 
 
@@ -87,7 +88,6 @@ async def test_a_redrive_verifies_the_effects_of_input_from_before_a_restore(
     found = []
     for name, came_at_ms in (("old", restored_ms), ("new", restored_ms + 1)):
         (letter,) = await left(node, name, {"n": 1}, came_at_ms=came_at_ms)
-        node.replies = [w.WorkerReply()]
         shown = await gateway.act("redrive", letter)
         progress = node.state.executions[ExecutionId(shown["redriven_as"])].progress
         found.append(progress.assume if progress is not None else "")
@@ -105,9 +105,8 @@ async def test_only_the_latest_run_of_a_file_has_its_dead_letters_redriven(
     gateway = GatewayFixture(node)
     (earlier,) = await left(node, "e1", {"n": 1}, state="FAILED", rerun_failed_before_ms=1)
     (latest,) = await left(node, "e2", {"n": 1}, state=state, origin="e1")
-    with pytest.raises(Conflict, match="was run again as execution e2"):
+    with pytest.raises(Conflict, match="was already run again as e2"):
         await gateway.act("redrive", earlier)
-    node.replies = [w.WorkerReply()]
     assert (await gateway.act("redrive", latest))["state"] == "redriven"
 
 
@@ -145,10 +144,8 @@ async def test_a_document_goes_on_where_it_stood_under_the_keys_of_its_execution
 ) -> None:
     node = gateway.node
     (letter,) = await left(node, "e1", {"n": 1})
-    node.replies = [w.WorkerReply()]
     shown = await gateway.act("redrive", letter, reason="the target is mended")
     assert shown["state"] == "redriven"
-    assert node.worker_requests[-1].door.beginning.ended_as == "COMPLETED"
     execution = node.state.executions[ExecutionId(shown["redriven_as"])]
     assert (execution.origin, execution.begins_at) == ("e1", "each/tell")
     assert (execution.concurrency_key, execution.track) == (KEY, (("plane", KEY),))
@@ -161,7 +158,6 @@ async def test_a_document_goes_on_where_it_stood_under_the_keys_of_its_execution
 
 async def test_asked_again_it_is_the_same_execution(gateway: GatewayFixture) -> None:
     (letter,) = await left(gateway.node, "e1", 1)
-    gateway.node.replies = [w.WorkerReply()]
     first = await gateway.act("redrive", letter)
     assert await gateway.act("redrive", letter) == first
     assert len(gateway.node.state.executions) == 1
@@ -174,7 +170,6 @@ async def test_asked_again_it_is_the_same_execution(gateway: GatewayFixture) -> 
 async def test_an_edit_is_kept_beside_the_document_that_failed(gateway: GatewayFixture) -> None:
     node = gateway.node
     (letter,) = await left(node, "e1", {"n": "x"})
-    node.replies = [w.WorkerReply()]
     shown = await gateway.act("redrive", letter, document={"n": 1, "raw": {"$bytes": "AA=="}})
     assert shown["documents"][0]["value"] == {"n": "x"}
     (edited,) = shown["edited_documents"]
@@ -182,16 +177,14 @@ async def test_an_edit_is_kept_beside_the_document_that_failed(gateway: GatewayF
     assert edited["value"] == {"n": 1, "raw": {"$bytes": "AA=="}}
 
 
-async def test_the_worker_judges_where_it_may_begin(gateway: GatewayFixture) -> None:
+async def test_the_planner_judges_where_it_may_begin(gateway: GatewayFixture) -> None:
     node = gateway.node
     (letter,) = await left(node, "e1", 1)
-    for code, kind in (("invalid_input", InvalidInput), ("conflict", Conflict)):
-        node.replies = [w.WorkerReply(code=code, message="begin elsewhere")]
-        with pytest.raises(kind, match="begin elsewhere"):
-            await gateway.act("redrive", letter, **{"from": "/"}, repeat=True)
-    result = node.worker_requests[-1].door.beginning
-    assert (result.begins_at, result.stood_at, result.may_repeat) == ("", "each/tell", True)
-    assert result.ended_as == "", "who names a step knows what was undone before it"
+    pay = replace(node.profile.steps["pay"], effect=Effect.ONCE)
+    node.profile = replace(node.profile, steps={**node.profile.steps, "pay": pay})
+    for start, kind in (("gone", InvalidInput), ("pay", Conflict)):
+        with pytest.raises(kind, match=start):
+            await gateway.act("redrive", letter, **{"from": start})
     assert (await gateway.read("deadletter", letter))["state"] == "open"
 
 
@@ -201,11 +194,10 @@ async def test_a_redrive_plan_reports_its_first_step_and_changes_nothing(
     node = gateway.node
     (letter,) = await left(node, "e1", 1)
     index = node.state.index
-    node.replies = [w.WorkerReply(), w.WorkerReply(code="conflict", message="pay: again")]
     planned = await gateway.act("redrive", letter, plan=True)
     assert planned["plan"] == {"refused": "", "version": "v1", "begins_at": "each/tell"}
-    refused = await gateway.act("redrive", letter, plan=True)
-    assert refused["plan"] == {"refused": "pay: again"}
+    refused = await gateway.act("redrive", letter, plan=True, **{"from": "gone"})
+    assert "no step gone" in refused["plan"]["refused"]
     assert (refused["state"], node.state.index) == ("open", index)
 
 
@@ -214,7 +206,6 @@ async def test_a_retry_of_what_began_in_the_middle_begins_there_too(
 ) -> None:
     node = gateway.node
     (letter,) = await left(node, "e1", 1)
-    node.replies = [w.WorkerReply()]
     name = (await gateway.act("redrive", letter))["redriven_as"]
     await node.commit_command(cancel_execution=c.CancelExecution(execution=name))
     again = await gateway.retry(name)
@@ -234,6 +225,7 @@ async def test_a_refused_redrive_or_discard_gives_its_reason(gateway: GatewayFix
     letter = f"{node.state.index}.0"
     with pytest.raises(WrongState, match="e1 is ASSIGNED"):
         await gateway.act("discard", letter)
+    await gateway.act("cancel", "e1")
     with pytest.raises(InvalidInput, match="specify the step to start from"):
         await gateway.act("redrive", letter)
 
@@ -304,7 +296,7 @@ async def test_a_corrected_line_of_a_watched_file_starts_its_process(node: OneNo
         await gateway.act("redrive", whole_file, document={"n": 7})
     with pytest.raises(WrongState, match="with the corrected record"):
         await gateway.act("redrive", line)
-    node.replies = [w.WorkerReply(stamps=[w.DoorStamp(concurrency_key=KEY)]), w.WorkerReply()]
+    node.replies = [w.WorkerReply(), w.WorkerReply(stamps=[w.DoorStamp(concurrency_key=KEY)])]
     shown = await gateway.act("redrive", line, document={"n": 7})
     assert shown["edited_documents"][0]["value"] == {"n": 7}
     assert (await gateway.read("execution", shown["redriven_as"]))["concurrency_key"] == KEY

@@ -5,48 +5,18 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from molecule.access.policy import ADMIN
 from molecule.model.effect import TAKES_BACK
 from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.repair_profile import RepairProfile
 from molecule.model.runtime.version_traits import UNDOES
-from molecule.node.actions.executions.execution_retry import RetryBuilder
-from molecule.node.queries.router import QueryRouter
-from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import GatewayFixture
-from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
-from tests.fakes.triggers import empty_trigger_health
-
-
-def retries(node: OneNode) -> RetryBuilder:
-    reads = QueryRouter(
-        config=node.config,
-        state=lambda: node.state,
-        store=node.store,
-        payloads=node.payloads,
-        leader=lambda: "n1",
-        members=lambda: {"voters": ["n1"], "learners": []},
-        triggers=empty_trigger_health(),
-    )
-    return RetryBuilder(reads=reads, store=node.store, payloads=node.payloads)
+from tests.adapters.node.one_node import ENVIRONMENT, OneNode
 
 
 async def retry(node: OneNode, execution: str, key: str) -> str:
-    request = d.SubmitRequest(retry_of=execution, submissions=[d.Submission(idempotency_key=key)])
-    submitter = Submitter(
-        node="n1",
-        state=lambda: node.state,
-        forwarder=node.forwarder,
-        payloads=node.payloads,
-        ask_worker=node.ask_worker,
-        limits=node.limits,
-    )
-    answers, _ = await submitter.submit(
-        ADMIN, await retries(node).build_request(request), within_s=WITHIN_S
-    )
-    return answers[0].execution
+    return await GatewayFixture(node).retry(execution, key)
 
 
 async def ended(node: OneNode, name: str, state: str, **fields: Any) -> None:
@@ -132,7 +102,7 @@ async def test_a_compensated_execution_cannot_be_retried(node: OneNode) -> None:
     )
     with pytest.raises(
         Conflict,
-        match=r"compensated these steps \(undo\): flight\. .* submit the input as a new execution",
+        match=r"compensated these steps \(undo\): flight\. .* --repeat",
     ):
         await retry(node, "e1", "again")
 
@@ -144,12 +114,10 @@ async def test_an_execution_cannot_be_retried_after_one_of_its_retries_was_compe
     await ended(node, "e1", "FAILED")
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
     again = await retry(node, "e1", "again")
-    third = await retry(node, "e1", "third")
-    for name, steps in ((again, [undone]), (third, [])):
-        token = node.state.executions[ExecutionId(name)].token
-        result = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
-        await node.commit_command(end_attempt=result)
-    for name in ("e1", again, third):
+    token = node.state.executions[ExecutionId(again)].token
+    result = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
+    await node.commit_command(end_attempt=result)
+    for name in ("e1", again):
         with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
             await retry(node, name, "once more")
 
@@ -183,9 +151,9 @@ async def test_a_saga_is_not_retried_concurrently_or_without_its_timeline(
     await node.deploy("saga", traits=[UNDOES])
     await ended(node, "e1", "FAILED", process="saga")
     again = await retry(node, "e1", "again")
-    with pytest.raises(Conflict, match=f"{again} sends the same effect keys"):
-        await retry(node, "e1", "third")
+    assert await retry(node, "e1", "third") == again
+    node.profile = RepairProfile(undoes=True)
     await node.commit_command(cancel_execution=c.CancelExecution(execution=again))
     monkeypatch.setattr(node.store, "timeline", AsyncMock(return_value=[]))
-    with pytest.raises(Conflict, match="the timeline of e1 was purged"):
+    with pytest.raises(Conflict, match="unknown whether effects were undone"):
         await retry(node, "e1", "third")

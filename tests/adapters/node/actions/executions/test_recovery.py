@@ -12,7 +12,6 @@ from molecule.model.responses.executions import FailedStep
 from molecule.model.runtime import failed_steps
 from molecule.node.access.payloads.redaction import Redaction
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import OneNode
 from tests.fakes.executions import documents
@@ -34,7 +33,6 @@ async def fail(node: OneNode, point: c.ResumePoint | None = POINT, how: str = ""
         )
     end = c.EndAttempt(**owner, state="FAILED", step="send", resume_point=point)
     await node.commit_command(end_attempt=end)
-    node.replies.extend([w.WorkerReply()] * 3)
 
 
 async def test_a_resume_starts_once_from_the_saved_position(node: OneNode) -> None:
@@ -101,7 +99,9 @@ async def test_only_a_possible_effect_is_a_repeat(
     edit = await gateway.act("retry_edited", "e1", documents={}, plan=True)
     assert (await gateway.read("repeats", "e1"))["steps"] == steps
     assert (await gateway.read("repeats", "e1"))["should_resume"] == bool(steps)
-    assert len(bulk["effects"]) == len(edit["warnings"]) == len(steps)
+    assert len(edit["warnings"]) == len(steps)
+    way = "resume at step send" if steps else "run again from the first step"
+    assert bulk["effects"] == [f"1 to {way}"]
 
     resumed = (await gateway.act("resume_execution", "e1"))["execution"]
     assert (await gateway.read("repeats", resumed))["steps"] == steps
@@ -158,6 +158,7 @@ async def test_why_locates_a_failure_whatever_its_document_holds(node: OneNode, 
 async def test_a_load_is_not_retried_after_a_once_effect(node: OneNode, how: str) -> None:
     gateway = GatewayFixture(node)
     await fail(node, how=how)
+    node.profile = replace(node.profile, reads={"read": True})
     for name, version in node.state.versions.items():
         node.state.versions[name] = replace(
             version, traits=("loads", "once_in_load:pay", "needs_reads:send")
@@ -166,6 +167,6 @@ async def test_a_load_is_not_retried_after_a_once_effect(node: OneNode, how: str
     if how != "sent":
         assert await gateway.retry("e1")
         return
-    with pytest.raises(Conflict, match=r"twice: pay.*retry e1 --repeat.*execution resume e1"):
+    with pytest.raises(Conflict, match=r"again: pay.*--repeat.*execution resume e1"):
         await gateway.retry("e1")
     assert (await gateway.act("resume_execution", "e1"))["execution"]

@@ -1,0 +1,76 @@
+"""Show the repair plan for an execution, a process or a period, and carry it out."""
+
+from dataclasses import dataclass
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import bulk_actions
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import (
+    SHARED,
+    CommonOptions,
+    RunVersion,
+    consent,
+    non_empty,
+)
+from molecule.model.runtime.bulk_actions import REPAIR
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, slots=True)
+class Decisions:
+    """The answers to what the planner asks. `--yes` implies none of them."""
+
+    repeat: bool = False
+    """Where no safe way exists, allow effects that have already happened to happen again."""
+    overwrite: bool = False
+    """Where no safe way exists, allow old or partial data to replace what a target holds."""
+    skip: tuple[str, ...] = ()
+    """Leave out this write, because it is done or outdated. Repeat the option for several."""
+    dismiss: bool = False
+    """Close the failures and discard their dead letters, without running anything."""
+
+    def options(self) -> dict[str, Any]:
+        """Return the options of the bulk action."""
+        flags = consent(repeat=self.repeat, overwrite=self.overwrite, dismiss=self.dismiss)
+        return {**flags, "skip": list(self.skip)} if self.skip else flags
+
+
+_NO_DECISIONS: Final = Decisions()
+
+
+def repair(
+    execution: Annotated[
+        str, Parameter(help="Execution ID. Omit it to repair all failures that match the filters.")
+    ] = "",
+    *,
+    version: RunVersion = "",
+    reason: Annotated[str, Parameter(help="Reason, recorded in the audit log.")] = "",
+    decisions: Decisions = _NO_DECISIONS,
+    which: bulk_actions.ExecutionFilter = bulk_actions.NO_FILTER,
+    how: bulk_actions.BulkOptions = bulk_actions.DEFAULT_BULK_OPTIONS,
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Deliver what failed executions and dead letters still owe.
+
+    Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a person must
+    decide about a failure.
+    """
+    filters = which.filter() | non_empty(execution=execution)
+    if not filters:
+        raise Failure(
+            "repair needs an execution ID, a process or a period",
+            hint="for example: molecule repair --process orders --since 2h",
+            code=ExitCode.WRONG_USAGE,
+        )
+    if decisions.dismiss and (not reason or decisions != Decisions(dismiss=True)):
+        raise Failure(
+            "--dismiss needs --reason, and cannot be combined with --repeat, --overwrite or --skip",
+            hint='for example: molecule repair ID --dismiss --reason "entered by hand"',
+            code=ExitCode.WRONG_USAGE,
+        )
+    options = decisions.options() | non_empty(version=version)
+    return bulk_actions.run_bulk_action(
+        REPAIR, filters, how, shared, reason=reason, options=options
+    )

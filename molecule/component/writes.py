@@ -1,0 +1,62 @@
+"""The declaration of what an operation writes, from which repairs are planned."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Final, NamedTuple, Protocol, runtime_checkable
+
+from molecule.component.contract import Request
+from molecule.model.effect import WriteKind
+
+
+class WrittenRecord(NamedTuple):
+    """A record that a request overwrites or deletes."""
+
+    key: str
+    fields: tuple[str, ...] | None = ()
+    """The fields that it sets. Empty means the whole record, and None an unknown part of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Writes:
+    """The value of an operation's attribute `writes`. Without one, its kind is `UNKNOWN`."""
+
+    kind: WriteKind
+    targets: tuple[str, ...] = ()
+    """The tables or the like, each in one canonical spelling. Empty means any on the connection."""
+    records: Callable[[Request], Iterable[WrittenRecord]] | None = None
+    """Names the records of a request. Without it, any two requests may concern the same record."""
+    key: tuple[str, ...] = ()
+    """The fields that identify a record, if the configuration names them."""
+    by_row: bool = False
+    """True if a document that holds a list is written as one record per element."""
+    is_private: bool = False
+    """True if no two executions write the same record."""
+    consumes: bool = False
+    """True if the operation may remove what the process has read, such as an input file."""
+
+
+APPENDS: Final = Writes(WriteKind.APPEND)
+SENDS: Final = Writes(WriteKind.SEND)
+UNDECLARED: Final = Writes(WriteKind.UNKNOWN)
+
+
+@runtime_checkable
+class DeclaresWrites(Protocol):
+    """An operation that declares what it writes."""
+
+    @property
+    def writes(self) -> Writes:
+        """The declaration for this configuration."""
+        ...
+
+
+def declared_by(operation: object) -> Writes:
+    """Return the declaration of an operation."""
+    # An extension may have used the attribute's name for something else.
+    declared: object = operation.writes if isinstance(operation, DeclaresWrites) else None
+    return declared if isinstance(declared, Writes) else UNDECLARED
+
+
+def named_by(field: str, *, is_whole: bool = True) -> Callable[[Request], Iterable[WrittenRecord]]:
+    """Return `Writes.records` for requests whose body names one record in this field."""
+    return lambda request: [WrittenRecord(request.body[field], () if is_whole else None)]

@@ -1,0 +1,46 @@
+"""Declare what the SQL operations write."""
+
+import re
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+
+from molecule.component.contract import Request
+from molecule.component.writes import UNDECLARED, Writes, WrittenRecord
+from molecule.model.effect import WriteKind
+
+_CLEARING: Final = re.compile(
+    r"\b(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+((?:[^\s;,]+\s*,\s*)*[^\s;,]+)(.*)",
+    re.IGNORECASE | re.DOTALL,
+)
+_INSERTING: Final = re.compile(r"\bINSERT\s+INTO\s+([^\s(]+)", re.IGNORECASE)
+
+
+def of_table(kind: WriteKind, table: str, match: tuple[str, ...] = ()) -> Writes:
+    """Return the declaration of an operation on a table whose rows `match` identifies."""
+    key = tuple(sorted(match, key=str.casefold))
+    records = partial(_records, kind, key) if key else None
+    return Writes(kind, (_canonical(table),), records, key, by_row=True)
+
+
+def inferred(statement: str, *, exactly_once: bool) -> Writes:
+    """Recognise the two statements of a full refresh, as language version 1 promises.
+
+    The result only pairs them. An unpaired statement is as unsafe as an undeclared one.
+    """
+    match = _CLEARING.search(statement)
+    if match is not None and not (exactly_once and "WHERE" in match[2].upper()):
+        return Writes(WriteKind.CLEAR, tuple(map(_canonical, match[1].split(","))))
+    match = _INSERTING.search(statement)
+    return Writes(WriteKind.UNKNOWN, (_canonical(match[1]),)) if match else UNDECLARED
+
+
+def _records(kind: WriteKind, key: tuple[str, ...], request: Request) -> Iterator[WrittenRecord]:
+    for row in request.body if isinstance(request.body, list) else [request.body]:
+        fields = () if kind is WriteKind.DELETE else tuple(name.casefold() for name in row)
+        yield WrittenRecord(repr([(name.casefold(), str(row[name])) for name in key]), fields)
+
+
+def _canonical(table: str) -> str:
+    plain = re.sub(r'["`\[\]\s]', "", table).casefold()
+    return re.sub(r"^(?:public|dbo|main)\.", "", plain)

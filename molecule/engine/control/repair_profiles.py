@@ -1,0 +1,214 @@
+"""Derive a version's `RepairProfile` from what its components declare."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Final
+
+from molecule.component.batches.contract import BatchOperation, JointOperation
+from molecule.definition.process import rereads, step_roles
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
+from molecule.engine.control import start_at_step
+from molecule.engine.recovery import version_checks
+from molecule.engine.state.frames import BODY
+from molecule.expression.expression import Expression, Expressions
+from molecule.expression.template import Template
+from molecule.model.effect import Effect, WriteKind
+from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+
+_ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
+_MIRRORING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
+
+
+def profile_of(definition: ProcessDefinition) -> RepairProfile:
+    """Return the profile of a process."""
+    return _Analysis(definition).profile()
+
+
+def parent_deletion(every: list[StepNode], write: StepNode) -> StepNode | None:
+    """Return the step that deletes by key the rows that `write` then inserts, if there is one."""
+    removing = rereads.removing_steps(every, write)
+    is_pair = len(removing) == 1 and removing[0].path in rereads.clearing_steps(every, write)
+    return removing[0] if is_pair and removing[0].writes.records else None
+
+
+class _Analysis:
+    def __init__(self, definition: ProcessDefinition) -> None:
+        self._definition, self._top = definition, definition.steps
+        self._every = every = list(step_roles.nested(definition.steps))
+        self._writes = {one.path: one for one in every if step_roles.delivers(one)}
+        self._removing = {one.path: rereads.removing_steps(every, one) for one in every}
+        self._is_ordered = definition.options.concurrency_by is not None
+        self._sources = [one for one in every if step_roles.reads(one)]
+        self._needing_list = {one.path for one in every if self._needs_list(one)}
+
+    def profile(self) -> RepairProfile:
+        definition = self._definition
+        steps = {one.path: self._step(one, at) for at, one in enumerate(definition.all_steps())}
+        writes = [steps[path] for path in self._writes]
+        source = self._current_source()
+        only_overwrites = all(
+            one.is_refreshed
+            or (one.kind in _MIRRORING and one.depends_on_order and not one.consumes_source)
+            for one in writes
+        )
+        return RepairProfile(
+            steps=steps,
+            reads=definition.rereads.reads,
+            reads_current=source is not None,
+            is_mirror=source is not None and _is_fixed(source) and only_overwrites,
+            is_ordered=self._is_ordered,
+            is_serial=self._is_ordered and definition.options.concurrency_limit <= 1,
+            has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
+            is_scheduled=definition.trigger.type == "schedule",
+            undoes=any(one.undo for one in self._every),
+            needs_file=tuple(
+                one.path
+                for one in self._every
+                if one.path in self._needing_list or _has_total(one) or step_roles.combines(one)
+            ),
+        )
+
+    def _step(self, node: StepNode, index: int) -> StepProfile:
+        path, plan = node.path, self._definition.rereads
+        places = start_at_step.locate(self._top, path)
+        around = [place.node for place in places[:-1]]
+        later = [*step_roles.nested([node]), *step_roles.after(self._top, path)]
+        earlier = list(step_roles.before(self._top, path))
+        is_write = path in self._writes
+        return StepProfile(
+            path=path,
+            index=index,
+            outline=version_checks.outline(self._definition, index + 1),
+            effect=node.effect,
+            kind=node.writes.kind if is_write else None,
+            depends_on_order=is_write and self._depends_on_order(node),
+            names_records=is_write and self._names_records(node),
+            appends_list=node.appends_list,
+            relies_on_keys=is_write and rereads.relies_on_keys(node),
+            has_own_key=node.effect_key is not None,
+            needs_reads=path in plan.keyed,
+            is_refreshed=path in plan.refreshed,
+            removed_by=plan.unpaired.get(path, ()),
+            consumes_source=is_write and self._consumes_source(node),
+            saves_progress=version_checks.is_released_on_failure(node),
+            can_skip=is_write
+            and node.output.mode is OutputMode.KEEP
+            and not (node.joins_rows or node.undo),
+            has_stable_keys=node.effect_key is None
+            and not any(one.spec.per == "block:rounds" for one in around)
+            and not any(one.path in plan.reads or step_roles.combines(one) for one in earlier),
+            shares_intents=isinstance(node.component, BatchOperation | JointOperation),
+            is_loop=node.spec.per == "block:rounds",
+            entry=start_at_step.entry_of(places) if places else path.rpartition("/")[0],
+            needs_list=tuple(self._needing_list_among(later, around)),
+            compares_list=tuple(
+                one.path for one in later[1:] if one.kind == "operation" and one.spec.per == "list"
+            ),
+            ran_anyway=tuple(_effects_despite_failure(around)),
+            undoable=tuple(one.path for one in earlier if one.undo),
+            undoable_in_try=tuple(_undoable_in_try(places, earlier)),
+        )
+
+    def _depends_on_order(self, write: StepNode) -> bool:
+        kind = write.writes.kind
+        if kind in _ADDING:
+            return bool(self._removing[write.path]) or (kind is WriteKind.SEND and self._is_ordered)
+        return not write.writes.is_private
+
+    def _names_records(self, write: StepNode) -> bool:
+        if self._removing[write.path] and write.writes.targets:
+            return parent_deletion(self._every, write) is not None
+        return write.writes.records is not None
+
+    def _consumes_source(self, write: StepNode) -> bool:
+        may_consume = write.writes.consumes or write.writes.kind is WriteKind.UNKNOWN
+        return may_consume and any(
+            one.path in self._definition.rereads.reads and one.connection == write.connection
+            for one in step_roles.before(self._top, write.path)
+            if write.path not in self._definition.rereads.refreshed
+        )
+
+    def _needs_list(self, node: StepNode) -> bool:
+        """Return whether a target goes wrong if the step gets its list in several parts."""
+        if node.path in self._writes:
+            is_removing = any(node is one for each in self._removing.values() for one in each)
+            return is_removing or node.writes.kind in (WriteKind.REPLACE, WriteKind.CLEAR)
+        if node.spec.per != "list" or node.spec.by_row or node.kind == "operation":
+            return False
+        following = step_roles.after(self._top, node.path)
+        writes = [one.writes for one in following if one.path in self._writes]
+        if not (node.spec.divisible or _has_total(node)):
+            return bool(writes)
+        return not node.spec.keeps and not all(
+            one.kind in _ADDING or one.is_private or (one.by_row and self._gets_list(node))
+            for one in writes
+        )
+
+    def _gets_list(self, combining: StepNode) -> bool:
+        """Return whether all later steps take a combined list as it is, and compute no total."""
+        return all(
+            one.path in self._writes and _is_fixed(one)
+            for one in step_roles.after(self._top, combining.path)
+        )
+
+    def _needing_list_among(self, later: list[StepNode], around: list[StepNode]) -> Iterator[str]:
+        # A later loop gives each document a list of its own.
+        own_loops = [one for one in later if _is_foreach(one) and one.component.size == 1]
+        for node in later:
+            if any(step_roles.is_inside(node.path, loop) for loop in own_loops):
+                continue
+            is_looped = any(_is_foreach(b) and step_roles.is_inside(node.path, b) for b in around)
+            if node.path in self._needing_list or (_has_total(node) and is_looped):
+                yield node.path
+
+    def _current_source(self) -> StepNode | None:
+        """Return the read whose present data all writes get, if there is one."""
+        source = next((one for one in self._sources if one.output.mode is OutputMode.REPLACE), None)
+        if source is None or source.when is not None or source.effect is not Effect.PURE:
+            return None
+        fed = {one.path for one in step_roles.after(self._top, source.path)}
+        fed |= {one.path for path in fed for one in self._removing[path]}
+        is_current = source.spec.reads_current or _is_fixed(source)
+        ordered = (one for one in self._writes.values() if self._depends_on_order(one))
+        return source if is_current and all(one.path in fed for one in ordered) else None
+
+
+def _is_fixed(node: StepNode) -> bool:
+    """Return whether a step's settings have no expression."""
+    return not any(
+        isinstance(value, Expression)
+        or (isinstance(value, Expressions) and value.items)
+        or (isinstance(value, Template) and not value.fixed)
+        for value in node.config.all_values()
+    )
+
+
+def _is_foreach(node: StepNode) -> bool:
+    return node.spec.per == "block:each"
+
+
+def _has_total(node: StepNode) -> bool:
+    return bool(getattr(node.component, "carries_state", False))
+
+
+def _effects_despite_failure(around: list[StepNode]) -> Iterator[str]:
+    for block in around:
+        if block.spec.per == "block:rounds":
+            # If iterations feed each other, new data would get the keys of earlier iterations.
+            unsafe = {Effect.ONCE, *([Effect.IDEMPOTENT] if block.component.feeds_back else [])}
+            yield from (one.path for one in block.all_steps() if one.effect in unsafe)
+        final = (one for step in block.paths.get("finally", ()) for one in step.all_steps())
+        yield from (one.path for one in final if one.effect is Effect.ONCE or one.appends_list)
+
+
+def _undoable_in_try(
+    places: list[start_at_step.StepLocation], earlier: list[StepNode]
+) -> Iterator[str]:
+    tries = [
+        above.node
+        for above, place in pairwise(places)
+        if above.node.spec.per == "block" and place.name == BODY
+    ]
+    for one in earlier:
+        if one.undo and any(step_roles.is_inside(one.path, block) for block in tries):
+            yield one.path

@@ -1,0 +1,117 @@
+"""What the repair planner knows about a process version.
+
+A worker derives it from the components' declarations, because the node loads no definitions.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from molecule.model.effect import Effect, WriteKind
+
+RAN_TO_END: Final = "it ran to its end, and its failed documents are dead letters: redrive those"
+"""The reason why an execution has no resume point. It is stored, so it must not change."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StepProfile:
+    """One step. The tuples hold the paths of steps."""
+
+    path: str
+    index: int
+    """The step's position in file order."""
+    outline: str = ""
+    """A digest of the steps up to this one; see `version_checks.py`."""
+    effect: Effect = Effect.PURE
+    kind: WriteKind | None = None
+    """None if the step delivers nothing."""
+    depends_on_order: bool = False
+    """Whether sending an old document late can undo a newer one."""
+    names_records: bool = False
+    """Whether the records of its requests can be predicted."""
+    appends_list: bool = False
+    relies_on_keys: bool = False
+    has_own_key: bool = False
+    needs_reads: bool = False
+    """Whether a rerun can recognise the step's rows only with the records of earlier reads."""
+    is_refreshed: bool = False
+    """Whether it is a part of a full refresh, which a rerun repeats without harm."""
+    removed_by: tuple[str, ...] = ()
+    """The steps that may remove, in a rerun, the rows that this one then skips as written."""
+    consumes_source: bool = False
+    saves_progress: bool = False
+    can_skip: bool = False
+    """Whether the later steps need nothing from it."""
+    has_stable_keys: bool = False
+    """Whether each effect key names a document that a rerun gives the same id."""
+    shares_intents: bool = False
+    """Whether one intent may cover several documents."""
+    is_loop: bool = False
+    entry: str = ""
+    """The enclosing block at which an execution must start instead, if any."""
+    needs_list: tuple[str, ...] = ()
+    """The steps that would take a single document that starts here for its whole list."""
+    compares_list: tuple[str, ...] = ()
+    """Those that would report all other documents as removed."""
+    ran_anyway: tuple[str, ...] = ()
+    """The effects of a `finally` or of earlier iterations, which a failure here did not prevent."""
+    undoable: tuple[str, ...] = ()
+    """The earlier steps that a failure of the execution compensates."""
+    undoable_in_try: tuple[str, ...] = ()
+    """Those that a `try` may have compensated in a completed execution."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RepairProfile:
+    """One process version."""
+
+    steps: Mapping[str, StepProfile] = field(default_factory=dict)
+    """The steps by path, in file order."""
+    reads: Mapping[str, bool] = field(default_factory=dict)
+    """The reads before any write, and whether each is always a list."""
+    reads_current: bool = False
+    """Whether a rerun writes the source's present data, however old its input is."""
+    is_mirror: bool = False
+    """Whether it also reads the same source each time, and only overwrites its targets."""
+    is_ordered: bool = False
+    """Whether the process has a concurrency key."""
+    is_serial: bool = False
+    """Whether the executions of one key run one at a time."""
+    has_one_record: bool = False
+    """Whether an execution's business keys describe all that it writes."""
+    is_scheduled: bool = False
+    undoes: bool = False
+    needs_file: tuple[str, ...] = ()
+    """The steps that would take a record that the trigger set aside for its whole file."""
+
+    @property
+    def names_records(self) -> bool:
+        """Whether it is of use to predict the writes of an input."""
+        return any(step.names_records and step.depends_on_order for step in self.steps.values())
+
+    @property
+    def saves_progress(self) -> bool:
+        """Whether later executions skip the documents of one that has completed."""
+        return any(step.saves_progress for step in self.steps.values())
+
+
+class PredictedWrite(NamedTuple):
+    """A record that a step overwrites or deletes for one document."""
+
+    step: str
+    document: str
+    record: str
+    """A digest of the connection, the table and the key."""
+    fields: tuple[str, ...] | None
+    """As in `WrittenRecord`."""
+    order: tuple[int, ...]
+    """The document's position in the input."""
+
+
+def start_problem(step: str, entry: str | None) -> str:
+    """Return why no execution can start at a step. `entry` is None if there is no such step."""
+    if entry is None:
+        return f"this version has no step {step}: specify the step to start at"
+    if entry:
+        return f"{step} is inside {entry}, which can only be started as a whole: start at {entry}"
+    return ""

@@ -1,0 +1,124 @@
+"""Plan the items of a bulk retry, redrive or repair, and describe what those plans would do."""
+
+import asyncio
+import contextlib
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, cast
+
+from molecule.access.policy import Actor
+from molecule.cluster.rules.executions import dead_letter_resolution, repairs
+from molecule.model.errors import MoleculeError
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.operations.dead_letters import RedriveArguments
+from molecule.model.runtime.bulk_actions import REPAIR
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.actions.repair import inputs
+from molecule.node.actions.repair.cases import Subject
+from molecule.node.actions.repair.planning import RETRY, Planning, refusal, request_of
+from molecule.node.actions.repair.sources import letter_id
+from molecule.node.operation_handlers import View
+from molecule.repair import planner
+from molecule.repair.facts import Plan, Way
+from molecule.storage.row_types import DeadLetterRow
+from molecule.wire.v1 import commands_pb2 as c
+
+WAYS: Final[Mapping[str, tuple[Way, ...]]] = {"retry": RETRY, "redrive": (Way.REDRIVE,), REPAIR: ()}
+"""The ways that each bulk action may take."""
+_PLANNED_MAX: Final = 1_000
+_PLANNING_S: Final = 4.0
+_LINES_MAX: Final = 20
+_BRIEF_WAITS: Final = ("retry", "rate")
+
+
+class BulkItems:
+    """Plans some items of one bulk action in one round."""
+
+    def __init__(self, planning: Planning, action: str, options: Mapping[str, Any]) -> None:
+        self._planning, self._sources, self._options = planning, planning.sources, options
+        self._request = request_of(options, *WAYS[action])
+        self._dismisses = action == REPAIR and bool(options.get("dismiss"))
+
+    async def command(self, actor: Actor, name: str, *, key: str, reason: str) -> c.Command | None:
+        """Return an item's command, or None if it must wait. Raises if a person must decide."""
+        item, commands = await self._item(name), self._planning.commands
+        subject, plan = await self._plan(item)
+        if plan.way is Way.WAIT and self._is_progressing(subject):
+            return None
+        can_close = self._sources.state().rules_version >= repairs.RULES
+        if plan.way is Way.NOTHING and can_close:
+            closing = await commands.closing(actor, item, covered_by=plan.execution, reason=reason)
+            return c.Command(close_failure=closing)
+        if subject is None or plan.way in (Way.NOTHING, Way.WAIT, Way.ASK):
+            raise refusal("nothing was started", plan)
+        if subject.letter is None:
+            return c.Command(
+                submit_execution=await commands.continuation(actor, subject, plan, key)
+            )
+        fields = cast("RedriveArguments", {**self._options, "reason": reason})
+        command = await commands.redrive_request(actor, subject.letter, subject.content, fields)
+        await commands.fill_redrive(command, subject, plan)
+        return c.Command(submit_execution=command)
+
+    async def describe(self, names: Sequence[str]) -> list[str]:
+        """Return one line for each kind of plan among the oldest items, with its count."""
+        if self._dismisses:
+            return [f"{len(names)} to close: what they have not delivered stays undelivered"]
+        counts: Counter[object] = Counter()
+        lines: dict[object, str] = {}
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_PLANNING_S):
+                for name in names[:_PLANNED_MAX]:
+                    kind, line = await self._line(name)
+                    counts[kind] += 1
+                    lines.setdefault(kind, line)
+                    await asyncio.sleep(0)
+        shown = counts.most_common(_LINES_MAX)
+        result = [f"{count} {lines[kind]}" for kind, count in shown]
+        if rest := len(names) - sum(count for _, count in shown):
+            result.append(f"{rest} more: each is planned by the same rules when its turn comes")
+        return result
+
+    async def _line(self, name: str) -> tuple[object, str]:
+        try:
+            subject, plan = await self._plan(await self._item(name))
+        except MoleculeError as error:
+            if error.retryable or error.facts.get("field") == "skip":
+                raise
+            # The message may quote a document, which the caller need not be able to read.
+            return error.code, f"for a person to decide, such as {name} ({error.code})"
+        if plan.way is Way.ASK:
+            kind = tuple((one.risk, one.steps) for one in plan.objections)
+            return kind, f"for a person to decide, such as {name}: {planner.explain(plan)}"
+        line = planner.summary(plan)
+        if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
+            line = "to close, because only dead letters are left of them"
+        return line, line
+
+    async def _item(self, name: str) -> View | DeadLetterRow:
+        if dead_letter_resolution.is_id(name):
+            return await self._sources.reads.dead_letters.row(name)
+        return await self._planning.finished(name)
+
+    async def _plan(self, item: View | DeadLetterRow) -> tuple[Subject | None, Plan]:
+        version, state = str(self._options.get("version") or ""), self._sources.state()
+        if not isinstance(item, DeadLetterRow):
+            if self._dismisses or repairs.is_closed(state, item["id"]):
+                return None, Plan(way=Way.NOTHING)
+            return await self._planning.execution(item, self._request, version)
+        if self._dismisses or letter_id(item) in state.resolved_letters:
+            return None, Plan(way=Way.NOTHING)
+        stored = await self._sources.payloads.read_row(item)
+        content = inputs.of_dead_letter(item, stored, self._options)
+        return await self._planning.dead_letter(item, content, self._request, version)
+
+    def _is_progressing(self, subject: Subject | None) -> bool:
+        """Return whether the execution that an item waits for will finish soon by itself."""
+        executions = self._sources.state().executions
+        names = (subject.case.unfinished, subject.case.newer.running) if subject else ()
+        retries = self._sources.state().retries.get(subject.case.origin, ()) if subject else ()
+        others = (executions.get(ExecutionId(name)) for name in (*names, *retries))
+        moving = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
+        return all(
+            one is None or one.state in moving or one.reason in _BRIEF_WAITS for one in others
+        )

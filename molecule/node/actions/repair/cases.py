@@ -1,0 +1,231 @@
+"""Gather a `Case` for the planner from the history of an execution or a dead letter."""
+
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Final
+
+from molecule.cluster.rules.data import key_sets
+from molecule.cluster.rules.executions import resume_points
+from molecule.cluster.state.cluster_state import Version
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
+from molecule.model.runtime.repair_profile import RepairProfile
+from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
+from molecule.node.actions.repair.newer_work import NewerWorkFinder
+from molecule.node.actions.repair.sources import (
+    PREDICTED_BYTES_MAX,
+    Owner,
+    RepairSources,
+    letter_of,
+    owner_of,
+)
+from molecule.node.operation_handlers import View
+from molecule.repair import reruns
+from molecule.repair.facts import Case, NewerWork, SavedPosition
+from molecule.repair.families import Family
+from molecule.repair.past_effects import PastEffects
+from molecule.storage.row_types import DeadLetterRow
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+
+_BAD_DATA_CODES: Final = ("data", "bad_record")
+_ATTEMPTS_MAX: Final = 1_000
+"""The timelines of further attempts are not read, so their effects count as unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class Subject:
+    """A case, with the stored data from which its repair is built."""
+
+    case: Case
+    owner: Owner
+    version: Version
+    content: bytes
+    view: View | None
+    """The execution; None for a record that a trigger has set aside."""
+    neighbour: Neighbour | None = None
+    point: c.ResumePoint | None = None
+    letter: DeadLetterRow | None = None
+
+
+class CaseReader:
+    """Reads cases for one round of planning, whose commands all name `seen_index`."""
+
+    def __init__(self, sources: RepairSources, neighbours: Callable[[Owner], Neighbours]) -> None:
+        self._sources, self._neighbours = sources, neighbours
+        self.seen_index = sources.state().index
+        self.planned: defaultdict[Owner, list[Neighbour]] = defaultdict(list)
+        """The executions that the earlier plans of this round will start."""
+        self._finder = NewerWorkFinder(sources)
+        self._families: dict[str, Family] = {}
+        self._pasts: dict[str, tuple[View | None, PastEffects]] = {}
+
+    async def family(self, origin: str) -> Family:
+        """Return the executions with this origin."""
+        if origin not in self._families:
+            self._families[origin] = await self._sources.reads.executions.retries.family(origin)
+        return self._families[origin]
+
+    async def of_execution(self, view: View, version: Version, content: bytes | None) -> Subject:
+        """Return the case of a finished execution, given its possibly edited input."""
+        sources, name = self._sources, view["id"]
+        family = await self.family(view["origin"])
+        attempts, point = family.within(name), await sources.resume_point(view)
+        case = await self._common(view, version, attempts)
+        views = [self._pasts[each][0] for each in attempts[:_ATTEMPTS_MAX]]
+        record = sources.state().repairs.get(name)
+        if later := family.later(name):
+            case = replace(case, taken_over_by=later[-1])
+        elif record and record.successor and view["state"] != ExecutionState.COMPLETED:
+            case = replace(case, taken_over_by=record.successor)
+        own, newer = await self._compare(view, version, case.profile, content, view["begins_at"])
+        case = replace(
+            case,
+            is_closed=record is not None and record.is_closed,
+            begins_at=view["begins_at"],
+            position=self._position(view, point),
+            input_problem=self._input_problem(view, version, case.profile, content),
+            is_input_erased=bool(view.get("input_erased")),
+            has_reads=key_sets.has_all_reads(sources.state(), view["origin"]),
+            has_letters=any(one and one["dead_letters"] for one in views),
+            unfinished=next((v["id"] for v in views if v and v["state"] not in TERMINAL), ""),
+            newer=newer,
+        )
+        return Subject(case, owner_of(view), version, content or b"", view, own, point)
+
+    async def of_letter(
+        self, row: DeadLetterRow, view: View | None, version: Version, content: bytes, start: str
+    ) -> Subject:
+        """Return the case of a dead letter, given its possibly edited document."""
+        owner, letter = (row.environment, row.process), letter_of(row)
+        if view is None:
+            profile = await self._sources.profile(owner, version.id)
+            case = Case(
+                execution="",
+                origin="",
+                state=ExecutionState.COMPLETED,
+                profile=profile,
+                former_profile=None,
+                letter=letter,
+            )
+            return Subject(case, owner, version, content, None, letter=row)
+        family = await self.family(view["origin"])
+        case = await self._common(view, version, [*family.chains[family.origin], view["id"]])
+        taken_over_by = await self._rerun_after(case, family)
+        record = self._sources.state().repairs.get(family.origin)
+        is_purged = record is not None and record.attempts > len(family.attempts)
+        steps = (case.former_profile or case.profile).steps
+        held = steps.get(letter.stood_at)
+        passed = [path for path, one in steps.items() if held and one.index <= held.index]
+        counts = [case.past.received[path] for path in passed]
+        own, newer = await self._compare(view, version, case.profile, content, start)
+        case = replace(
+            case,
+            letter=letter,
+            taken_over_by=taken_over_by,
+            has_purged_rerun=bool(record and is_purged and record.rerun_index > row.log_index),
+            is_alone=max(counts, default=0) == 1 == view["dead_letters"]
+            and case.past.is_complete
+            and not letter.is_unreadable,
+            newer=newer,
+        )
+        return Subject(case, owner, version, content, view, own, letter=row)
+
+    async def _common(self, view: View, version: Version, attempts: list[str]) -> Case:
+        sources, owner = self._sources, owner_of(view)
+        family, past = await self.family(view["origin"]), PastEffects()
+        for name in attempts[:_ATTEMPTS_MAX]:
+            past.merge((await self._past(name))[1])
+        record = sources.state().repairs.get(family.origin)
+        is_purged = record is not None and record.attempts > len(family.attempts)
+        past.is_complete &= len(attempts) <= _ATTEMPTS_MAX and not is_purged
+        case = Case(
+            execution=view["id"],
+            origin=family.origin,
+            state=view["state"],
+            profile=await sources.profile(owner, version.id),
+            former_profile=await sources.former_profile(owner, view["version"]),
+            version="" if view["version"] == version.id else view["version"],
+            is_part=family.is_part(view["id"]),
+            is_resumed=bool(view.get("resumed_at")),
+            has_bad_data=view["error_code"] in _BAD_DATA_CODES,
+            ran_to_end=await sources.ran_to_end(view),
+            has_completed=await self._any_completed(family.chains[family.origin]),
+            skipped=tuple(view.get("skipped", ())),
+            past=past,
+        )
+        if case.is_part:
+            return replace(case, taken_over_by=await self._rerun_after(case, family))
+        return case
+
+    async def _rerun_after(self, case: Case, family: Family) -> str | None:
+        """Return a later rerun that has met the documents of the case again."""
+        for name in family.reruns_after(case.execution):
+            chain = family.chain(name)
+            has_completed = await self._any_completed(chain[: chain.index(name)])
+            if family.is_part(name) or reruns.covers_parts(
+                replace(case, has_completed=has_completed)
+            ):
+                return name
+        return None
+
+    async def _any_completed(self, names: list[str]) -> bool:
+        views = [(await self._past(name))[0] for name in names]
+        return any(one is None or one["state"] == ExecutionState.COMPLETED for one in views)
+
+    async def _past(self, name: str) -> tuple[View | None, PastEffects]:
+        if name not in self._pasts:
+            view = await self._sources.view(name)
+            past = await self._sources.past(view) if view else PastEffects(is_complete=False)
+            self._pasts[name] = (view, past)
+        return self._pasts[name]
+
+    async def _compare(
+        self,
+        view: View,
+        version: Version,
+        profile: RepairProfile,
+        content: bytes | None,
+        start: str,
+    ) -> tuple[Neighbour | None, NewerWork]:
+        if not any(step.depends_on_order for step in profile.steps.values()):
+            return None, NewerWork()
+        owner = owner_of(view)
+        index = self._neighbours(owner)
+        own = replace(await index.describe(view), is_repair=True)
+        await index.load(own.age[0], self.seen_index)
+        is_small = content is not None and len(content) <= PREDICTED_BYTES_MAX
+        if profile.names_records and is_small and not view["runs_alone"]:
+            run = w.RunExecution(
+                execution="repair",
+                origin=view["origin"],
+                begins_at=start,
+                submitted_at_ms=self._sources.state().time_ms,
+                input=content,
+            )
+            (own.writes,) = await self._sources.predict(owner, version.id, [run])
+        return own, await self._finder.find(index, own, profile, self.planned[owner])
+
+    def _position(self, view: View, point: c.ResumePoint | None) -> SavedPosition:
+        if view["state"] != ExecutionState.FAILED:
+            return SavedPosition(f"it is {view['state']}, so it has no failed step")
+        if self._sources.reads.executions.are_documents_purged(view) or (
+            point is not None
+            and not resume_points.is_retained(self._sources.state(), point.position)
+        ):
+            return SavedPosition("its documents were purged")
+        if point is None:
+            return SavedPosition("it ended without saving its documents, as after a timeout")
+        return SavedPosition(point.refusal, point.step, point.outline)
+
+    def _input_problem(
+        self, view: View, version: Version, profile: RepairProfile, content: bytes | None
+    ) -> str:
+        if view["durability"] != "durable":
+            return "a volatile execution stores no documents"
+        if content is None:
+            return "its documents were purged"
+        # A volatile run would leave no record of the repair.
+        if version.durability != "durable" and any(one.kind for one in profile.steps.values()):
+            return f"process {version.process} is now {version.durability}"
+        return ""

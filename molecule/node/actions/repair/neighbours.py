@@ -1,0 +1,224 @@
+"""Index the executions of a process by the age of their data and by the records that they write."""
+
+import asyncio
+from bisect import bisect_left, insort
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from operator import attrgetter
+from typing import Final
+
+import orjson
+
+from molecule.cluster.lifecycle import execution_json
+from molecule.cluster.rules.data import retention
+from molecule.model.naming import part_ids
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.repair_profile import PredictedWrite
+from molecule.node.actions.repair.sources import PREDICTED_BYTES_MAX, Owner, RepairSources
+from molecule.node.operation_handlers import View
+from molecule.repair.families import Family
+from molecule.storage.row_types import HistoryQuery
+from molecule.wire.v1 import worker_pb2 as w
+
+EXECUTIONS_MAX: Final = 100_000
+_WRITES_MAX: Final = 200_000
+_PREDICTED_AT_ONCE: Final = 100
+_ANY: Final = 0
+_UNLABELLED: Final = 1
+_AGE: Final = attrgetter("age")
+
+Age = tuple[int, int]
+"""The time and the serial with which an execution's data was accepted or read."""
+
+
+@dataclass(slots=True, eq=False)
+class Neighbour:
+    """An execution that may write records, or the one that a repair would start."""
+
+    id: str
+    origin: str
+    age: Age
+    labels: frozenset[int]
+    """Hashes of its concurrency key or else its business keys; empty if it may write anything."""
+    writes: list[PredictedWrite] | None = None
+    is_repair: bool = False
+    is_queued: bool = False
+    """Whether the executions with its concurrency key run strictly after it."""
+
+
+@dataclass(slots=True)
+class _ByLabel:
+    lists: defaultdict[int, list[Neighbour]] = field(default_factory=lambda: defaultdict(list))
+
+    def add(self, one: Neighbour) -> None:
+        for label in (_ANY, *(one.labels or [_UNLABELLED])):
+            insort(self.lists[label], one, key=_AGE)
+
+    def newer_than(self, own: Neighbour) -> str:
+        labels = (*own.labels, _UNLABELLED) if own.labels else (_ANY,)
+        later = (one for label in labels for one in since(self.lists.get(label, []), own.age))
+        return next((one.id for one in later if (one.origin, one.age) != (own.origin, own.age)), "")
+
+
+def since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
+    """Yield the members of a sorted list that are not older than `age`, newest first."""
+    return (
+        ordered[at] for at in reversed(range(bisect_left(ordered, age, key=_AGE), len(ordered)))
+    )
+
+
+class Neighbours:
+    """The executions of one process since some time. Each finished one is read only once."""
+
+    def __init__(self, sources: RepairSources, owner: Owner) -> None:
+        self._sources, self._owner = sources, owner
+        self.related, self.unpredicted = _ByLabel(), _ByLabel()
+        self.by_record: defaultdict[str, list[Neighbour]] = defaultdict(list)
+        self.completed_reads: list[Neighbour] = []
+        self.running: dict[str, Neighbour] = {}
+        self._seen: set[str] = set()
+        self._families: dict[str, Family] = {}
+        self._from_ms = self._to_ms = sources.state().time_ms
+        self._index, self._write_count = -1, 0
+        self._loading = asyncio.Lock()
+
+    def is_complete(self, since_ms: int) -> bool:
+        """Return whether the index has every execution that has ended since this time."""
+        purged_ms = retention.process_cutoff_ms(self._sources.state(), *self._owner)
+        return len(self._seen) < EXECUTIONS_MAX and purged_ms <= since_ms
+
+    async def load(self, since_ms: int, log_index: int) -> None:
+        """Extend the index back to a time, and forward to at least a log index."""
+        async with self._loading:
+            state = self._sources.state()
+            if log_index > self._index:
+                index, now_ms = state.index, state.time_ms
+                # One that finishes in between is then in the history as well.
+                await self._load_running()
+                await self._load_history(self._to_ms, None)
+                self._index, self._to_ms = index, now_ms
+            if since_ms < self._from_ms:
+                await self._load_history(since_ms, self._from_ms)
+                self._from_ms = since_ms
+
+    async def describe(self, view: View) -> Neighbour:
+        """Return an execution's age and labels."""
+        profile = await self._sources.former_profile(self._owner, view["version"])
+        name = first = view["id"]
+        if (origin := view["origin"]) != name:
+            first = origin
+            if profile is not None and profile.reads_current:
+                if origin not in self._families or name not in self._families[origin].attempts:
+                    family = await self._sources.reads.executions.retries.family(origin)
+                    self._families[origin] = family
+                first = self._families[origin].reader_of(name)
+        dated = view if first == name else await self._sources.view(first)
+        age = (dated["accepted_at_ms"], dated.get("serial", 0)) if dated else (0, 0)
+        labels: Iterable[object] = ()
+        if profile is not None and profile.is_ordered and view["concurrency_key"]:
+            labels = [view["concurrency_key"]]
+        elif profile is not None and profile.has_one_record:
+            labels = view["track"].items()
+        is_queued = profile is not None and profile.is_serial
+        hashes = frozenset(map(hash, labels))
+        return Neighbour(name, origin, age, hashes, None, origin != name, is_queued)
+
+    async def _load_running(self) -> None:
+        state, (environment, process) = self._sources.state(), self._owner
+        own = [
+            one
+            for one in state.executions.values()
+            if one.process == process and one.environment == environment
+            if not part_ids.parent_of(one.id)
+        ]
+        running = {one.id: self.running[one.id] for one in own if one.id in self.running}
+        new = [one for one in own if one.id not in running]
+        for start in range(0, len(new), _PREDICTED_AT_ONCE):
+            part = new[start : start + _PREDICTED_AT_ONCE]
+            views = [execution_json.execution_view(state, one) for one in part]
+            running |= {one.id: one for one in await self._with_writes(views)}
+            await asyncio.sleep(0)
+        self.running = running
+
+    async def _load_history(self, from_ms: int, to_ms: int | None) -> None:
+        query = HistoryQuery(
+            self._owner[1], environment=self._owner[0], ended_from_ms=from_ms, ended_to_ms=to_ms
+        )
+        cursor, limit = "", min(self._sources.page_size, _PREDICTED_AT_ONCE)
+        while len(self._seen) < EXECUTIONS_MAX:
+            page = await self._sources.store.history(query, cursor=cursor, limit=limit)
+            new = [orjson.loads(row.body) for row in page.rows if row.execution not in self._seen]
+            views = [one for one in new if await self._may_have_written(one)]
+            for view, one in zip(views, await self._with_writes(views), strict=True):
+                self._add(view, one)
+            self._seen.update(row.execution for row in page.rows)
+            if not (cursor := page.cursor):
+                return
+
+    async def _may_have_written(self, view: View) -> bool:
+        if view["durability"] != "durable":
+            return False
+        profile = await self._sources.former_profile(self._owner, view["version"])
+        if profile is None or (_is_clean(view) and (profile.is_mirror or not profile.reads)):
+            return True
+        past = await self._sources.past(view)
+        steps = (one for one in profile.steps.values() if one.depends_on_order)
+        return any(past.may_have_run(one.path) for one in steps)
+
+    def _add(self, view: View, one: Neighbour) -> None:
+        self.related.add(one)
+        if one.writes is None:
+            self.unpredicted.add(one)
+        for record in {write.record for write in one.writes or ()}:
+            insort(self.by_record[record], one, key=_AGE)
+        self._write_count += len(one.writes or ())
+        is_whole = not (view["begins_at"] or view.get("resumed_at") or view.get("skipped"))
+        if is_whole and view["state"] == ExecutionState.COMPLETED and not view.get("caught_errors"):
+            insort(self.completed_reads, one, key=_AGE)
+
+    async def _with_writes(self, views: list[View]) -> list[Neighbour]:
+        result = [await self.describe(view) for view in views]
+        batch: list[tuple[Neighbour, w.RunExecution]] = []
+        size_bytes = 0
+        for view, one in zip(views, result, strict=True):
+            if (run := await self._run_of(view)) is None:
+                continue
+            if batch and (batch[0][1].version != run.version or size_bytes > PREDICTED_BYTES_MAX):
+                await self._predict(batch)
+                batch, size_bytes = [], 0
+            batch.append((one, run))
+            size_bytes += len(run.input)
+        if batch:
+            await self._predict(batch)
+        return result
+
+    async def _run_of(self, view: View) -> w.RunExecution | None:
+        profile = await self._sources.former_profile(self._owner, view["version"])
+        if profile is None or not profile.names_records or self._write_count > _WRITES_MAX:
+            return None
+        # An input that has crashed a worker must not reach a shared one.
+        if view["input_size_bytes"] > PREDICTED_BYTES_MAX or view["runs_alone"]:
+            return None
+        content = await self._sources.input(view["id"])
+        if content is None:
+            return None
+        return w.RunExecution(
+            execution=view["id"],
+            origin=view["origin"],
+            version=view["version"],
+            begins_at=view["begins_at"],
+            submitted_at_ms=view["accepted_at_ms"],
+            skipped=view.get("skipped"),
+            input=content,
+        )
+
+    async def _predict(self, batch: list[tuple[Neighbour, w.RunExecution]]) -> None:
+        runs = [run for _, run in batch]
+        predictions = await self._sources.predict(self._owner, runs[0].version, runs)
+        for (one, _), writes in zip(batch, predictions, strict=True):
+            one.writes = writes
+
+
+def _is_clean(view: View) -> bool:
+    return view["state"] == ExecutionState.COMPLETED and not view["dead_letters"]

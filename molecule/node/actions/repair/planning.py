@@ -1,0 +1,182 @@
+"""Plan the repair of one execution or dead letter. Every repair command goes through here."""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from molecule.cluster.state.cluster_state import Version
+from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
+from molecule.model.naming import part_ids
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
+from molecule.node.actions.repair import inputs
+from molecule.node.actions.repair.cases import CaseReader, Subject
+from molecule.node.actions.repair.commands import RepairCommands
+from molecule.node.actions.repair.neighbours import Neighbours
+from molecule.node.actions.repair.sources import (
+    Owner,
+    RepairSources,
+    letter_id,
+    letter_of,
+    owner_of,
+)
+from molecule.node.operation_handlers import View
+from molecule.node.submission.submitter import Submitter
+from molecule.repair import planner
+from molecule.repair.facts import Plan, RepairRequest, Way
+from molecule.storage.row_types import DeadLetterRow
+from molecule.wire.v1 import door_pb2 as d
+
+BEGINNING: Final = "/"
+"""The step name that means "start from the first step"."""
+RETRY: Final = (Way.RERUN, Way.RESUME)
+_INDEXES_MAX: Final = 16
+_INDEX_IDLE_S: Final = 60.0
+
+
+def request_of(options: Mapping[str, Any], *ways: Way) -> RepairRequest:
+    """Return the request that the arguments of a command or a bulk action describe."""
+    for name in ("repeat", "overwrite", "dismiss"):
+        if not isinstance(options.get(name) or False, bool):
+            raise InvalidInput(f"{name} must be true or false", field=name)
+    start, skipped = options.get("from") or None, options.get("skip") or []
+    if not isinstance(skipped, list):
+        raise InvalidInput("skip must be a list of step paths", field="skip")
+    return RepairRequest(
+        ways=ways,
+        may_repeat=bool(options.get("repeat")),
+        may_overwrite=bool(options.get("overwrite")),
+        is_corrected="document" in options,
+        start="" if start == BEGINNING else start,
+        skipped=tuple(map(str, skipped)),
+    )
+
+
+class Repairs:
+    """Starts rounds of planning, and keeps the indexes that they share while they are in use."""
+
+    def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
+        self.sources, self.submitter = sources, submitter
+        self._indexes: dict[Owner, tuple[Neighbours, asyncio.TimerHandle]] = {}
+
+    def start(self) -> "Planning":
+        """Start a round on the replica's present state."""
+        cases = CaseReader(self.sources, self._neighbours)
+        commands = RepairCommands(self.sources, self.submitter, cases)
+        return Planning(self.sources, self.submitter, cases, commands)
+
+    def _neighbours(self, owner: Owner) -> Neighbours:
+        index, timer = self._indexes.pop(owner, None) or (Neighbours(self.sources, owner), None)
+        if timer is not None:
+            timer.cancel()
+        if len(self._indexes) >= _INDEXES_MAX:
+            self._indexes.pop(next(iter(self._indexes)))[1].cancel()
+        timer = asyncio.get_running_loop().call_later(_INDEX_IDLE_S, self._forget, owner)
+        self._indexes[owner] = (index, timer)
+        return index
+
+    def _forget(self, owner: Owner) -> None:
+        del self._indexes[owner]
+
+
+@dataclass(frozen=True, slots=True)
+class Planning:
+    """One round of planning. Each method returns a plan with the subject that it is about."""
+
+    sources: RepairSources
+    submitter: Submitter
+    cases: CaseReader
+    commands: RepairCommands
+
+    async def finished(self, name: str) -> View:
+        """Return an execution that can be repaired, or raise the reason why it cannot."""
+        if (parent := part_ids.parent_of(name)) is not None:
+            raise InvalidInput(
+                f"{name} is a child execution: retry its parent {parent}, which retries all its "
+                "children"
+            )
+        view = await self.sources.reads.executions.get(name, {})
+        if view["state"] not in TERMINAL:
+            raise WrongState(
+                f"execution {name} is {view['state']}, and only a finished execution can be "
+                "retried; release, resolve or cancel it",
+                state=view["state"],
+            )
+        return view
+
+    async def latest(self, view: View) -> View:
+        """Return the latest attempt at an execution's documents that is still in the history."""
+        later = (await self.cases.family(view["origin"])).later(view["id"])
+        return (await self.sources.view(later[-1]) if later else None) or view
+
+    async def execution(
+        self,
+        view: View,
+        request: RepairRequest,
+        version: str = "",
+        edits: Mapping[str, Any] | None = None,
+    ) -> tuple[Subject, Plan]:
+        """Plan the repair of a finished execution, optionally with new values for its input."""
+        content = await self.sources.input(view["id"])
+        if edits is not None and content is not None:
+            content = await self.sources.payloads.expand(content)
+            content = inputs.edit_input(content, edits, execution=view["id"])
+        chosen = self._version(owner_of(view), version)
+        return await self._decide(await self.cases.of_execution(view, chosen, content), request)
+
+    async def dead_letter(
+        self, row: DeadLetterRow, content: bytes, request: RepairRequest, version: str = ""
+    ) -> tuple[Subject, Plan]:
+        """Plan the repair of an open dead letter."""
+        letter, view = letter_of(row), None
+        if not letter.is_unsubmitted and (view := await self.sources.view(row.execution)) is None:
+            raise Purged(
+                f"dead letter {letter_id(row)} cannot be redriven because its execution "
+                f"{row.execution} was purged, along with its keys: submit the document as "
+                "a new execution, then discard the dead letter"
+            )
+        chosen = self._version((row.environment, row.process), version)
+        if chosen.durability != "durable":
+            raise Conflict(
+                f"process {row.process} is now {chosen.durability}, and a redrive needs a durable "
+                "version: specify the version that it originally ran on (version)"
+            )
+        start = letter.stood_at if request.start is None else request.start
+        return await self._decide(
+            await self.cases.of_letter(row, view, chosen, content, start), request
+        )
+
+    async def _decide(self, subject: Subject, request: RepairRequest) -> tuple[Subject, Plan]:
+        case, whole = subject.case, None
+        for path in request.skipped:
+            if path not in case.profile.steps or not case.profile.steps[path].can_skip:
+                names = ", ".join(one.path for one in case.profile.steps.values() if one.can_skip)
+                raise InvalidInput(
+                    f"{path} cannot be skipped; these writes can be: {names or 'none'}",
+                    field="skip",
+                )
+        if subject.view is not None and planner.needs_whole(case, request):
+            whole = await self._whole(subject)
+        plan = planner.plan(replace(case, whole=whole.case if whole else None), request)
+        if whole and plan.way is Way.RERUN and plan.execution == whole.case.execution:
+            return whole, plan
+        return subject, plan
+
+    async def _whole(self, part: Subject) -> Subject | None:
+        family = await self.cases.family(part.case.origin)
+        view = await self.sources.view(family.chains[family.origin][-1])
+        # An execution that was cancelled runs again only if the operator selects it.
+        if view is None or view["state"] == ExecutionState.CANCELLED:
+            return None
+        content = await self.sources.input(view["id"])
+        return await self.cases.of_execution(view, part.version, content)
+
+    def _version(self, owner: Owner, version: str) -> Version:
+        request = d.SubmitRequest(environment=owner[0], process=owner[1], version=version)
+        return self.submitter.find_deployment(request)[1]
+
+
+def refusal(summary: str, plan: Plan, advice: str = "") -> Conflict:
+    """Return the error for a plan that starts nothing."""
+    steps = ", ".join(dict.fromkeys(step for one in plan.objections for step in one.steps))
+    return Conflict(f"{summary}: {planner.explain(plan)}{advice}", steps=steps)

@@ -1,0 +1,163 @@
+"""Plan a resume or a redrive: stored documents continue in the middle of a process."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.model.effect import Effect
+from molecule.model.runtime import repair_profile
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.repair import ordering
+from molecule.repair.facts import Case, DeadLetter, Objection, Plan, RepairRequest, Risk, Way
+
+_RUN_ALL: Final = "correct the source and run all of it again, or start after those steps (--from)"
+
+
+def resume(case: Case, request: RepairRequest) -> Plan:
+    """Return the resume of a case, with all objections to it."""
+    position, steps = case.position, list(case.profile.steps.values())
+    refusal = position.refusal or case.input_problem
+    outlines = ["", *(one.outline for one in steps)]
+    if case.version and not refusal and position.outline not in outlines:
+        refusal = (
+            f"steps up to {position.step} were added, removed or replaced since the execution "
+            "ran, so its saved documents no longer fit this version"
+        )
+    if case.is_closed:
+        refusal = refusal or "its failure was dismissed"
+    objections = [Objection(Risk.IMPOSSIBLE, refusal)] if refusal else []
+    # Other documents may be at any step of the block that failed.
+    owed = _steps_from(case.profile, position.step.partition("/")[0])
+    return _plan(Way.RESUME, case, request, position.step, owed, objections)
+
+
+def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
+    """Return the redrive of a dead letter, with all objections to it."""
+    start = letter.stood_at if request.start is None else request.start
+    owed = _steps_from(case.profile, start)
+    objections = []
+    if problem := start_problem(case.profile, letter, request):
+        objections.append(Objection(Risk.IMPOSSIBLE, problem))
+    if letter.is_unreadable and not request.is_corrected:
+        advice = "redrive it with the corrected record, or fix the file and discard it"
+        objections.append(Objection(Risk.IMPOSSIBLE, "the record could not be read", (), advice))
+    for first in owed[:1]:
+        objections += _whole_lists(case, letter, first)
+        # An operator who names a step is assumed to have checked what ran before it.
+        objections += _compensations(case, first) if request.start is None else ()
+    if not letter.is_unsubmitted:
+        objections += _repeats(case, letter, [s for s in owed if s.path not in request.skipped])
+    return _plan(Way.REDRIVE, case, request, start, owed, objections)
+
+
+def start_problem(profile: RepairProfile, letter: DeadLetter, request: RepairRequest) -> str:
+    """Return why a redrive cannot start at its step, or an empty string."""
+    if request.start is None and not (letter.stood_at or letter.is_unsubmitted):
+        return "the step at which the document stopped is unknown: specify the step to start from"
+    start = letter.stood_at if request.start is None else request.start
+    step = profile.steps.get(start)
+    return repair_profile.start_problem(start, step.entry if step else None) if start else ""
+
+
+def _plan(  # noqa: PLR0917
+    way: Way,
+    case: Case,
+    request: RepairRequest,
+    start: str,
+    owed: list[StepProfile],
+    objections: list[Objection],
+) -> Plan:
+    order = ordering.check(case, [one for one in owed if one.path not in request.skipped])
+    left_out = {entry.partition(" ")[0] for entry in case.skipped}
+    if moved := tuple(sorted(left_out - case.profile.steps.keys())):
+        reason = "these steps were renamed or moved, so they would no longer be left out"
+        objections.append(Objection(Risk.REPEAT, reason, moved, f"use --version {case.version}"))
+    return Plan(
+        way=way,
+        execution=case.execution,
+        begins_at=start,
+        skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped, *order.skipped])),
+        objections=(*objections, *order.objections),
+    )
+
+
+def _steps_from(profile: RepairProfile, start: str) -> list[StepProfile]:
+    first = profile.steps.get(start)
+    return list(profile.steps.values())[first.index if first else 0 :]
+
+
+def _whole_lists(case: Case, letter: DeadLetter, first: StepProfile) -> Iterator[Objection]:
+    reason = "these steps would take this single document for its whole list"
+    # Released commands accept the first two risks with `repeat`.
+    if first.compares_list:
+        reason = (
+            "this single document would be compared with a whole list, so all other documents "
+            "would count as removed"
+        )
+        yield Objection(Risk.REPEAT, reason, first.compares_list, _RUN_ALL)
+    elif letter.is_unsubmitted:
+        steps = case.profile.steps
+        if later := tuple(
+            one for one in case.profile.needs_file if steps[one].index >= first.index
+        ):
+            yield Objection(Risk.REPEAT, reason, later, _RUN_ALL)
+    elif first.needs_list and not case.is_alone:
+        yield Objection(Risk.OVERWRITE, reason, first.needs_list, _RUN_ALL)
+
+
+def _compensations(case: Case, first: StepProfile) -> Iterator[Objection]:
+    is_completed = case.state == ExecutionState.COMPLETED
+    if undone := first.undoable_in_try if is_completed else first.undoable:
+        advice = (
+            "submit the document again and discard the dead letter, or, if no effect is missing, "
+            "name the step to start at (--from)"
+        )
+        reason = f"steps before {first.path} may have been compensated (undo)"
+        yield Objection(Risk.IMPOSSIBLE, reason, undone, advice)
+
+
+def _repeats(case: Case, letter: DeadLetter, owed: list[StepProfile]) -> Iterator[Objection]:
+    former = case.former_profile or case.profile
+    done = _passed_steps(former, letter)
+    # A step that has run for the document may be among the owed ones under a new name.
+    is_reshaped = any(path not in case.profile.steps for path in done)
+    again = tuple(
+        one.path
+        for one in owed
+        if one.path in done or (is_reshaped and _is_single(one) and one.path not in former.steps)
+    )
+    if again:
+        reason = (
+            "effects that must not happen twice may already have happened for this document and "
+            "would be repeated"
+        )
+        yield Objection(Risk.REPEAT, reason, again, "start after them (--from)")
+    if case.has_purged_rerun and (single := tuple(one.path for one in owed if _is_single(one))):
+        yield Objection(Risk.REPEAT, "a later run of its input may have performed", single)
+    comes_again = case.is_load and former.saves_progress and not case.has_completed
+    adding = tuple(one.path for one in owed if one.kind and (_is_single(one) or one.relies_on_keys))
+    if comes_again and adding:
+        reason = "the load has not saved its progress, so its next run also sends this row to"
+        yield Objection(Risk.REPEAT, reason, adding, "run the load, then discard the dead letter")
+
+
+def _passed_steps(profile: RepairProfile, letter: DeadLetter) -> set[str]:
+    """Return the steps that must not repeat, and that may have run for the document."""
+    held, failed = profile.steps.get(letter.stood_at), profile.steps.get(letter.failed_at)
+    # A re-raised error names a step earlier than the one that last held the document.
+    last = max(failed.index if failed else len(profile.steps), held.index if held else 0)
+    # If a whole block failed, its steps ran for other documents derived from this one. A `repeat`
+    # reports itself as the failed step after its iterations; other blocks do so only before.
+    is_block = held is not None and (held is not failed or held.is_loop)
+    return set(held.ran_anyway if held else ()) | {
+        one.path
+        for one in profile.steps.values()
+        if _is_single(one)
+        if one.index < last
+        or (one.index == last and letter.may_be_done and not letter.is_unreadable)
+        or (is_block and not letter.is_unreadable and one.path.startswith(f"{letter.stood_at}/"))
+    }
+
+
+def _is_single(step: StepProfile) -> bool:
+    return step.effect is Effect.ONCE or step.appends_list

@@ -1,0 +1,178 @@
+"""The inputs and the result of the repair planner."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, StrEnum, auto
+from typing import NamedTuple
+
+from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
+from molecule.repair.past_effects import PastEffects
+
+
+class Way(StrEnum):
+    """What a repair does."""
+
+    NOTHING = "nothing"
+    RESUME = "resume"
+    REDRIVE = "redrive"
+    RERUN = "rerun"
+    WAIT = "wait"
+    ASK = "ask"
+
+
+class Risk(Enum):
+    """The kind of an objection. An operator can accept the first two."""
+
+    REPEAT = auto()
+    OVERWRITE = auto()
+    BUSY = auto()
+    IMPOSSIBLE = auto()
+
+
+class Objection(NamedTuple):
+    """A reason not to take one way."""
+
+    risk: Risk
+    reason: str
+    steps: tuple[str, ...] = ()
+    advice: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.reason}: {', '.join(self.steps)}" if self.steps else self.reason
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RepairRequest:
+    """What the operator has asked for and allowed."""
+
+    ways: tuple[Way, ...] = ()
+    """The acceptable ways. Empty leaves the choice to the planner."""
+    may_repeat: bool = False
+    may_overwrite: bool = False
+    has_new_keys: bool = False
+    is_corrected: bool = False
+    start: str | None = None
+    """The step at which a redrive starts instead of the failed one; empty for the first step."""
+    skipped: tuple[str, ...] = ()
+
+
+class SavedPosition(NamedTuple):
+    """Where an execution can resume, or else the `refusal` that says why it cannot."""
+
+    refusal: str = ""
+    step: str = ""
+    outline: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeadLetter:
+    """Where and how a document failed."""
+
+    stood_at: str
+    """The step that held the document; empty if unknown."""
+    failed_at: str
+    """The step that failed, which may be nested inside `stood_at`."""
+    may_be_done: bool = False
+    """Whether the failed step may have had an effect."""
+    is_bad_data: bool = False
+    is_unreadable: bool = False
+    is_unsubmitted: bool = False
+    """Whether a trigger set the document aside, so that no step has run for it."""
+
+
+class NewerWrite(NamedTuple):
+    """A write of newer data that has certainly or possibly happened."""
+
+    execution: str
+    fields: tuple[str, ...] | None
+    is_certain: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NewerWork:
+    """What the other executions of the process mean for a repair."""
+
+    writes: Mapping[PredictedWrite, tuple[NewerWrite, ...]] | None = None
+    """Each write of the repair with the newer writes of its record; None if they are unknown."""
+    related: str = ""
+    """An execution with newer data that may concern the same records."""
+    unpredicted: str = ""
+    """Such an execution whose records are unknown."""
+    is_complete: bool = True
+    """False if later executions were purged, or are too many to compare."""
+    running: str = ""
+    """An unfinished execution with which the repair could race."""
+    completed_read: str = ""
+    """A completed execution that read the same source later."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Case:
+    """Everything that is known about one finished execution, or about one of its dead letters."""
+
+    execution: str
+    origin: str
+    state: str
+    profile: RepairProfile
+    """The version that would do the repair."""
+    former_profile: RepairProfile | None
+    """The version that ran, or None if it is no longer stored."""
+    version: str = ""
+    """The id of the version that ran, if the repair would use another."""
+    letter: DeadLetter | None = None
+    begins_at: str = ""
+    is_part: bool = False
+    """Whether the execution has only the document of a dead letter."""
+    is_resumed: bool = False
+    is_alone: bool = False
+    """Whether the dead letter's document was its whole list."""
+    has_bad_data: bool = False
+    has_letters: bool = False
+    ran_to_end: bool = False
+    """Whether each document has finished or become a dead letter."""
+    taken_over_by: str | None = None
+    """The later attempt that has got the same documents."""
+    is_closed: bool = False
+    """Whether the execution's failure is recorded as repaired or dismissed."""
+    has_purged_rerun: bool = False
+    """Whether the input has run again since the dead letter, with an unknown result."""
+    position: SavedPosition = SavedPosition("it has no saved position")  # noqa: RUF009
+    input_problem: str = ""
+    is_input_erased: bool = False
+    has_reads: bool = True
+    """Whether the cluster still has the digests of the rows that the attempts have read."""
+    has_completed: bool = False
+    """Whether an attempt at the whole input has completed."""
+    unfinished: str = ""
+    """An attempt at the same documents that has not finished."""
+    skipped: tuple[str, ...] = ()
+    """The writes that the execution has left out."""
+    past: PastEffects = field(default_factory=PastEffects)
+    newer: NewerWork = field(default_factory=NewerWork)
+    whole: "Case | None" = None
+    """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
+
+    @property
+    def is_load(self) -> bool:
+        """Whether the attempts have read a list of rows."""
+        reads = (self.former_profile or self.profile).reads
+        return any(is_list or path in self.past.expanded for path, is_list in reads.items())
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """The planner's decision."""
+
+    way: Way
+    execution: str = ""
+    """The execution to continue or, for `NOTHING`, the one that has done the work."""
+    begins_at: str = ""
+    has_new_keys: bool = False
+    covers_parts: bool = False
+    """Whether a rerun takes over the dead letters and failed redrives of earlier attempts."""
+    reads_again: bool = False
+    skipped: tuple[str, ...] = ()
+    resent: tuple[str, ...] = ()
+    """The writes that have already run, and that run again."""
+    objections: tuple[Objection, ...] = ()
+    """The reasons for `ASK` or `WAIT`, or else the risks that the operator has accepted."""

@@ -1,0 +1,94 @@
+"""Keep a repair from putting old data over newer data."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import accumulate
+from typing import NamedTuple
+
+from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile, StepProfile
+from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, Risk
+from molecule.repair.past_effects import PastEffects
+
+
+class OrderCheck(NamedTuple):
+    """The writes that newer ones have made obsolete, and the conflicts that remain."""
+
+    skipped: list[str]
+    objections: list[Objection]
+
+
+def check(case: Case, owed: Iterable[StepProfile]) -> OrderCheck:
+    """Compare the steps that would run with the newer work of the process."""
+    steps = {one.path: one for one in owed if one.depends_on_order}
+    newer, result = case.newer, OrderCheck([], [])
+    if not steps:
+        return result
+    conflicts = {
+        path: newer.unpredicted
+        if step.names_records and newer.writes is not None
+        else newer.related
+        for path, step in steps.items()
+    }
+    requests = defaultdict(list)
+    for write, later in (newer.writes or {}).items():
+        if write.step in steps and steps[write.step].names_records:
+            requests[write.step, write.document].append((write, later))
+    for (path, document), writes in requests.items():
+        if steps[path].can_skip and all(_is_obsolete(*each) for each in writes):
+            result.skipped.append(f"{path} {document}")
+        elif others := [one.execution for _, later in writes for one in later]:
+            conflicts[path] = others[0]
+    advice = "check the target, and leave out what is outdated with `molecule repair --skip STEP`"
+    if paths := tuple(path for path, other in conflicts.items() if other):
+        reason = f"execution {conflicts[paths[0]]} had newer data, which these steps may overwrite"
+        result.objections.append(Objection(Risk.OVERWRITE, reason, paths, advice))
+    elif not newer.is_complete:
+        reason = "not all later executions can be compared, so these steps may overwrite newer data"
+        result.objections.append(Objection(Risk.OVERWRITE, reason, tuple(steps), advice))
+    if newer.running:
+        result.objections.append(busy(newer.running))
+    return result
+
+
+def busy(execution: str) -> Objection:
+    """Return the objection to racing with an unfinished execution."""
+    reason = f"execution {execution} has not finished, and may write the same records"
+    return Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
+
+
+def _is_obsolete(write: PredictedWrite, later: Iterable[NewerWrite]) -> bool:
+    """Return whether newer writes have certainly replaced every field of a write."""
+    fields = [one.fields for one in later if one.is_certain and one.fields is not None]
+    if () in fields:
+        return True
+    return bool(fields) and write.fields is not None and set(write.fields) <= set().union(*fields)
+
+
+def performed(
+    writes: Iterable[PredictedWrite],
+    past: PastEffects,
+    profile: RepairProfile,
+    letters: Mapping[str, DeadLetter],
+    *,
+    ran_to_end: bool,
+) -> Iterator[tuple[PredictedWrite, bool]]:
+    """Yield the writes that an execution may have performed, and whether that is certain.
+
+    `letters` holds its dead letters by document.
+    """
+    indexes = {path: one.index for path, one in profile.steps.items()}
+    # A prediction does not know which documents a `dedup` has dropped.
+    has_dropped = any(
+        one.saves_progress and past.passed[path] < past.received[path]
+        for path, one in profile.steps.items()
+    )
+    longest = max(past.received.values(), default=0)
+    for write in writes:
+        index, step = indexes[write.step], write.step
+        lineage = accumulate(write.document.split("."), "{}.{}".format)
+        own = (letters[name] for name in lineage if name in letters)
+        stop = next((one for one in own if indexes.get(one.stood_at, 0) <= index), None)
+        is_refused = stop is not None and stop.stood_at == stop.failed_at and not stop.may_be_done
+        if past.may_have_run(step) and not is_refused:
+            is_finished = ran_to_end or past.passed[step] == longest > 0
+            yield write, is_finished and stop is None and not (has_dropped or past.undone)

@@ -1,0 +1,124 @@
+"""Choose the way in which a failure is repaired.
+
+Invariant: a plan starts an execution only if each objection to it is a risk that the operator has
+accepted. A way without any risk is preferred to one with an accepted risk.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from molecule.repair import continuations, reruns
+from molecule.repair.facts import Case, Plan, RepairRequest, Risk, Way
+
+_CONSENT: Final = {
+    Risk.REPEAT: "to send everything again, add --repeat",
+    Risk.OVERWRITE: "if the data is still current and complete, add --overwrite",
+}
+
+
+def plan(case: Case, request: RepairRequest) -> Plan:
+    """Return what the case still owes, and the safe way to deliver it."""
+    if case.taken_over_by is not None:
+        return Plan(way=Way.NOTHING, execution=case.taken_over_by)
+    if not request.ways:
+        if case.ran_to_end and case.letter is None:
+            return Plan(way=Way.NOTHING)
+        if case.profile.is_mirror and case.newer.completed_read and reruns.covers_parts(case):
+            return Plan(way=Way.NOTHING, execution=case.newer.completed_read)
+    candidates = list(_candidates(case, request))
+    given = ((Risk.REPEAT, request.may_repeat), (Risk.OVERWRITE, request.may_overwrite))
+    accepted = {risk for risk, is_accepted in given if is_accepted}
+    for allowed in (set(), accepted):
+        for candidate in candidates:
+            open_ = tuple(one for one in candidate.objections if one.risk not in allowed)
+            if not open_:
+                return candidate
+            if all(one.risk is Risk.BUSY for one in open_):
+                return replace(candidate, way=Way.WAIT, objections=open_)
+    best = min(candidates, key=_severity)
+    open_ = tuple(one for one in best.objections if one.risk not in accepted)
+    return replace(best, way=Way.ASK, objections=open_)
+
+
+def needs_whole(case: Case, request: RepairRequest) -> bool:
+    """Return whether the plan depends on `Case.whole`, which takes longer to gather."""
+    if request.ways or not (case.letter or case.is_part):
+        return False
+    own = plan(case, request)
+    return own.way is not Way.NOTHING and (bool(own.objections) or _prefers_rerun(case))
+
+
+def explain(refused: Plan) -> str:
+    """Return the reasons of a plan that starts nothing, and what the operator can do."""
+    if refused.way is Way.NOTHING:
+        later = refused.execution
+        return f"its input was already run again as {later}" if later else "it is no longer open"
+    objections = refused.objections
+    final = [one for one in objections if one.risk is Risk.IMPOSSIBLE] or objections
+    advice = (text for one in final for text in (one.advice, _CONSENT.get(one.risk)) if text)
+    reasons, actions = "; ".join(map(str, final)), "; ".join(dict.fromkeys(advice))
+    return f"{reasons}. {actions[0].upper()}{actions[1:]}" if actions else reasons
+
+
+def summary(chosen: Plan) -> str:
+    """Describe a plan in words that follow a count."""
+    start = f"step {chosen.begins_at}" if chosen.begins_at else "the first step"
+    source = ", with the source as it is now" if chosen.reads_again else ""
+    parts = [
+        {
+            Way.RESUME: f"to resume at {start}",
+            Way.REDRIVE: f"to redrive from {start}",
+            Way.RERUN: f"to run again from {start}{source}",
+            Way.WAIT: "to repair when a running execution has finished",
+        }.get(chosen.way, "to close, because nothing is owed any more")
+    ]
+    if left_out := dict.fromkeys(entry.partition(" ")[0] for entry in chosen.skipped):
+        parts.append(f"left out as done or outdated: {', '.join(left_out)}")
+    if chosen.resent:
+        how = "as new work" if chosen.has_new_keys else "without a second effect"
+        parts.append(f"sent again {how}: {', '.join(chosen.resent)}")
+    at_risk = (one.steps for one in chosen.objections if one.risk is Risk.OVERWRITE)
+    if steps := dict.fromkeys(path for each in at_risk for path in each):
+        parts.append(f"may overwrite other data: {', '.join(steps)}")
+    return "; ".join(parts)
+
+
+def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
+    ways = request.ways or ((Way.REDRIVE,) if case.letter else (Way.RESUME, Way.RERUN))
+    of_whole = []
+    if case.whole is not None and reruns.covers_parts(case.whole):
+        of_whole = [_rerun(case.whole, request)]
+    if not request.ways and _prefers_rerun(case):
+        ways = ways[::-1]
+        yield from of_whole
+    elif case.past.once and not case.is_load:
+        ways = tuple(sorted(ways, key=lambda way: way is not Way.RESUME))
+    for way in ways:
+        if way is Way.RERUN:
+            yield _rerun(case, request)
+        elif case.letter is not None:
+            yield continuations.redrive(case, case.letter, request)
+        else:
+            yield continuations.resume(case, request)
+    yield from of_whole
+
+
+def _rerun(case: Case, request: RepairRequest) -> Plan:
+    """Plan a rerun. One that repeats effects gets new keys, so that no target skips a part."""
+    result = reruns.rerun(case, request)
+    if request.may_repeat and any(one.risk is Risk.REPEAT for one in result.objections):
+        return reruns.rerun(case, replace(request, has_new_keys=True))
+    return result
+
+
+def _prefers_rerun(case: Case) -> bool:
+    """Return whether the fix is probably before the failed step, in the source or the process."""
+    if case.letter is not None:
+        return case.is_part or (case.letter.is_bad_data and case.profile.is_mirror)
+    return bool(case.version) or case.is_resumed or (case.has_bad_data and case.is_load)
+
+
+def _severity(candidate: Plan) -> tuple[bool, bool, bool]:
+    risks = {one.risk for one in candidate.objections}
+    return Risk.IMPOSSIBLE in risks, Risk.OVERWRITE in risks, candidate.way is Way.RESUME

@@ -1,0 +1,180 @@
+"""Plan a rerun: the input of an execution goes through all its steps again."""
+
+from collections.abc import Iterator
+
+from molecule.model.effect import Effect
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.repair_profile import StepProfile
+from molecule.repair import ordering
+from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
+
+
+def rerun(case: Case, request: RepairRequest) -> Plan:
+    """Return the rerun of a case, with all objections to it."""
+    first = case.profile.steps.get(case.begins_at)
+    steps = [
+        one
+        for one in case.profile.steps.values()
+        if (first is None or one.index >= first.index) and one.path not in request.skipped
+    ]
+    done = {} if request.has_new_keys else _finished_once_effects(case)
+    skipped = [*request.skipped, *(each for entries in done.values() for each in entries)]
+    objections = [*_obstacles(case), *_repeated_once(case, {*done, *request.skipped})]
+    if request.has_new_keys:
+        objections += _with_new_keys(case, steps)
+    else:
+        skipped += case.skipped
+        objections += _with_same_keys(case, steps)
+    is_current = case.profile.reads_current and not case.begins_at
+    order = ordering.check(case, [] if is_current else steps)
+    if case.profile.is_mirror and case.newer.running:
+        objections.append(ordering.busy(case.newer.running))
+    return Plan(
+        way=Way.RERUN,
+        execution=case.execution,
+        begins_at=case.begins_at,
+        has_new_keys=request.has_new_keys,
+        covers_parts=case.is_part or covers_parts(case),
+        reads_again=case.is_load and not case.begins_at,
+        skipped=tuple(dict.fromkeys([*skipped, *order.skipped])),
+        resent=tuple(
+            one.path
+            for one in steps
+            if one.kind and one.path not in done and one.path in case.past.affected
+        ),
+        objections=(*objections, *order.objections),
+    )
+
+
+def covers_parts(case: Case) -> bool:
+    """Return whether a rerun of the whole input meets the documents of the dead letters again."""
+    return not (case.has_completed and case.profile.saves_progress) and not _consumers(case)
+
+
+def _consumers(case: Case) -> tuple[str, ...]:
+    steps = case.profile.steps.values()
+    return tuple(one.path for one in steps if one.consumes_source and case.past.passed[one.path])
+
+
+def _obstacles(case: Case) -> Iterator[Objection]:
+    if case.input_problem:
+        advice = "deliver the input again, then close this failure with `molecule repair --dismiss`"
+        yield Objection(Risk.IMPOSSIBLE, case.input_problem, advice=advice)
+    if case.unfinished:
+        reason = f"execution {case.unfinished} is still working on the same input"
+        yield Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
+    if not (case.ran_to_end or case.position.refusal or case.is_resumed) and _consumers(case):
+        reason = "these steps may have removed rows from the source that were not yet delivered"
+        yield Objection(Risk.REPEAT, reason, _consumers(case))
+
+
+def _finished_once_effects(case: Case) -> dict[str, list[str]]:
+    """Return the `once` steps whose earlier requests can all be left out, with those requests."""
+    if case.state == ExecutionState.COMPLETED and not case.has_letters:
+        return {}  # Nothing is owed, so the operator can only mean to send it again.
+    former = case.former_profile.steps if case.former_profile else {}
+    result = {}
+    for path, keys in case.past.once.items():
+        step, prefix = case.profile.steps.get(path), f"{case.origin}/{path}/"
+        if step is None or path not in former or former[path].outline != step.outline:
+            continue
+        is_exact = not step.shares_intents or case.past.received[path] == 1
+        is_known = all(is_done and key.startswith(prefix) for key, is_done in keys.items())
+        if step.can_skip and step.has_stable_keys and is_exact and is_known:
+            result[path] = [f"{path} {key.removeprefix(prefix)}" for key in keys]
+    return {path: entries for path, entries in result.items() if path not in _refreshed(case)}
+
+
+def _refreshed(case: Case) -> set[str]:
+    steps = () if case.begins_at else case.profile.steps.values()
+    return {one.path for one in steps if one.is_refreshed}
+
+
+def _repeated_once(case: Case, left_out: set[str]) -> Iterator[Objection]:
+    harmless = left_out | _refreshed(case)
+    once = [one for one in case.profile.steps.values() if one.effect is Effect.ONCE]
+    if steps := tuple(path for path in case.past.once if path not in harmless):
+        reason = (
+            "these steps must not happen twice, may already have had an effect, and would run again"
+        )
+        advice = "if their work is complete, leave them out with `molecule repair --skip STEP`"
+        yield Objection(Risk.REPEAT, reason, steps, advice)
+    elif not case.past.is_complete and (
+        steps := tuple(one.path for one in once if one.path not in _refreshed(case))
+    ):
+        reason = "the timeline is incomplete, so these steps may have had an effect"
+        yield Objection(Risk.REPEAT, reason, steps)
+
+
+def _with_same_keys(case: Case, steps: list[StepProfile]) -> Iterator[Objection]:
+    past = case.past
+    if past.undone:
+        reason = (
+            "a target would ignore the same effect keys, although an attempt at this input has "
+            "compensated these steps (undo)"
+        )
+        yield Objection(Risk.REPEAT, reason, tuple(past.undone))
+    elif not past.is_complete and (case.former_profile or case.profile).undoes:
+        reason = "the timeline is incomplete, so it is unknown whether effects were undone"
+        yield Objection(Risk.REPEAT, reason)
+    if case.is_input_erased:
+        reason = (
+            "a person's records were erased from the input, so the other records could get each "
+            "other's effect keys"
+        )
+        yield Objection(Risk.REPEAT, reason)
+    ran, paths = [one for one in steps if past.may_have_run(one.path)], {s.path for s in steps}
+    if removing := {path: None for one in ran for path in one.removed_by if path in paths}:
+        reason = "these steps may remove rows that a later write would skip as already written"
+        yield Objection(Risk.REPEAT, reason, tuple(removing), "declare their `write_kind`")
+    keyed = tuple(one.path for one in ran if one.needs_reads)
+    # A read is recorded before any of its rows is written.
+    has_written = not past.is_complete or any(path in past.affected for path in keyed)
+    if keyed and has_written and case.is_load and not (case.has_reads or case.begins_at):
+        reason = "the source would be read again, but no record is left of the rows of these steps"
+        yield Objection(Risk.REPEAT, reason, keyed)
+    yield from _moved_writes(case, steps)
+
+
+def _moved_writes(case: Case, steps: list[StepProfile]) -> Iterator[Objection]:
+    """Object if a write that relies on its keys has another path, and so other keys."""
+    if not case.version:
+        return
+    keyed = tuple(one.path for one in steps if one.relies_on_keys and not one.is_refreshed)
+    if case.former_profile is None:
+        lost = [path for path in case.past.affected if path not in case.profile.steps and keyed]
+    else:
+        lost = [
+            one.path
+            for one in case.former_profile.steps.values()
+            if one.relies_on_keys and not (one.is_refreshed or one.has_own_key)
+            if one.path not in case.profile.steps and case.past.may_have_run(one.path)
+        ]
+    if lost and (keyed or any(one.effect is Effect.ONCE for one in steps)):
+        reason = "these steps were renamed or moved, so their targets would not recognise a repeat"
+        yield Objection(Risk.REPEAT, reason, tuple(lost), f"use --version {case.version}")
+
+
+def _with_new_keys(case: Case, steps: list[StepProfile]) -> Iterator[Objection]:
+    if case.has_completed and case.profile.saves_progress:
+        reason = "a dedup or diff step may drop the edited input as already processed"
+        yield Objection(Risk.REPEAT, reason)
+    ran = [
+        one
+        for one in steps
+        if one.effect is Effect.IDEMPOTENT and not one.saves_progress
+        if case.past.may_have_run(one.path)
+    ]
+    if renewed := tuple(one.path for one in ran if not one.has_own_key):
+        reason = (
+            "these steps may have had an effect, and their targets would treat the new effect "
+            "keys as new work"
+        )
+        yield Objection(Risk.REPEAT, reason, renewed)
+    if custom := tuple(one.path for one in ran if one.has_own_key):
+        reason = (
+            "these steps compute their own effect_key, so their targets may ignore the edited "
+            "request unless the edit changes that key"
+        )
+        yield Objection(Risk.REPEAT, reason, custom)
+    yield from _moved_writes(case, steps)

@@ -1,0 +1,123 @@
+"""Predict the records that an input overwrites, by running its local steps and sending nothing.
+
+Undisturbed executions therefore record no keys, and those of earlier releases can be compared too.
+"""
+
+import hashlib
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import dropwhile
+from typing import Final
+
+from molecule.component.contract import Reply, Request
+from molecule.config import Limits
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.control import repair_profiles
+from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol import events, instructions
+from molecule.model.document import Stored, is_batch
+from molecule.model.encoding import payload
+from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.repair_profile import PredictedWrite
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts import attempt_start
+from molecule.worker.runtime import component_calls
+
+_INSTRUCTIONS_MAX: Final = 20_000
+
+
+class _Unpredictable(Exception):
+    """The rest of the run depends on more than its input."""
+
+
+def predict(
+    process: RunnableProcess, order: w.RunExecution, limits: Limits
+) -> list[PredictedWrite] | None:
+    """Return the writes of the steps that name their records, or None if they are unknown."""
+    try:
+        return _Prediction(process, order, limits).run()
+    except _Unpredictable:
+        return None
+
+
+class _Prediction:
+    def __init__(self, process: RunnableProcess, order: w.RunExecution, limits: Limits) -> None:
+        facts = replace(attempt_start.execution_facts(order, settle_ms=0), spreads=False)
+        self._interpreter = Interpreter(process, facts, limits)
+        self._order, self._now_ms = order, order.submitted_at_ms
+        self._is_isolated = process.definition.options.isolation != "shared"
+        self._every = list(step_roles.nested(process.definition.steps))
+        self._writes: dict[tuple[str, str], list[PredictedWrite]] = {}
+
+    def run(self) -> list[PredictedWrite]:
+        documents = payload.decode_documents(self._order.input or b"[]")
+        if self._is_isolated or any(
+            is_batch(one) or isinstance(one.value, Stored) or one.media_type == SUMMARY_MEDIA_TYPE
+            for one in documents
+        ):
+            raise _Unpredictable
+        event: events.Event = events.Started(self._now_ms, documents)
+        waiting: deque[instructions.Instruction] = deque()
+        for _ in range(_INSTRUCTIONS_MAX):
+            new = self._interpreter.handle(event)
+            waiting += (one for one in new if not isinstance(one, instructions.StartTimer))
+            item = waiting.popleft() if waiting else None
+            if self._is_end(item):
+                return [one for writes in self._writes.values() for one in writes]
+            event = self._carry_out(item)
+        raise _Unpredictable
+
+    def _is_end(self, item: instructions.Instruction | None) -> bool:
+        if isinstance(item, instructions.Finish):
+            return item.state in (ExecutionState.COMPLETED, ExecutionState.FAILED)
+        if not isinstance(item, instructions.PerformRequest) or "/" in item.step.path:
+            return False
+        # The response to this request does not matter if no write with records follows.
+        rest = dropwhile(lambda one: one is not item.step, self._every)
+        return not any(one.writes.records or one.writes.targets for one in rest)
+
+    def _carry_out(self, item: instructions.Instruction | None) -> events.Event:
+        match item:
+            case instructions.RunStep():
+                outcomes = component_calls.run_step(item)
+                return component_calls.step_event(item, outcomes, at_ms=self._now_ms, spent_us=0)
+            case instructions.PrepareRequests():
+                requests = component_calls.prepare(item)
+                for document, request in zip(item.documents, requests, strict=True):
+                    if isinstance(request, Request) and step_roles.delivers(item.step):
+                        writes = self._writes.setdefault((item.step.path, document.id), [])
+                        writes += self._writes_of(item.step, document.id, request)
+                return events.RequestsPrepared(item.call, self._now_ms, 0, requests)
+            case instructions.PerformRequest() if _has_no_result(item.step):
+                return events.RequestPerformed(item.call, self._now_ms, 0, Reply())
+            case instructions.Commit():
+                return events.Committed(item.number, self._now_ms)
+            case _:
+                raise _Unpredictable
+
+    def _writes_of(
+        self, step: StepNode, document: str, request: Request
+    ) -> Iterator[PredictedWrite]:
+        if deletion := repair_profiles.parent_deletion(self._every, step):
+            parent = document
+            while parent and (deletion.path, parent) not in self._writes:
+                parent = parent.rpartition(".")[0]
+            if not parent:
+                raise _Unpredictable
+            for one in self._writes[deletion.path, parent]:
+                yield one._replace(step=step.path, document=document)
+            return
+        numbers = (part.partition("~")[0] for part in document.split("."))
+        order = tuple(int(number) for number in numbers if number.isdecimal())
+        for record in step.writes.records(request) if step.writes.records else ():
+            name = repr((step.connection, step.writes.targets, record.key)).encode()
+            digest = hashlib.sha256(name).hexdigest()[:24]
+            yield PredictedWrite(step.path, document, digest, record.fields, order)
+
+
+def _has_no_result(step: StepNode) -> bool:
+    return step.output.mode is OutputMode.KEEP and not step.joins_rows

@@ -1,0 +1,150 @@
+"""A single node that really runs its executions, in this process and one at a time."""
+
+import asyncio
+import contextlib
+from itertools import count
+from types import SimpleNamespace
+
+from molecule.model.encoding import payload
+from molecule.node.documents.package_cache import PackageCache, StoredPackages
+from molecule.node.leader import assignment_messages
+from molecule.node.workers.request_handler import WorkerRequestHandler
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.services import node_requests
+from tests.adapters.node.actions.executions.test_bulk_runner import work
+from tests.adapters.node.deployment_site import REGISTRY, Site
+from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
+from tests.adapters.node.one_node import one_node
+from tests.fakes.executions import documents
+from tests.fakes.node_side import HeldLease, OwnerDied
+
+_AGENT = SimpleNamespace(
+    assignment_ended=lambda *_: None, core=SimpleNamespace(holds=lambda *_: True)
+)
+
+
+class WorkingNode:
+    """The real state machine, store, actions and runner. The test plays the scheduler."""
+
+    def __init__(self, node):
+        self.node, self._keys = node, count()
+        node.ask_worker = self._ask_worker
+        self.gateway, self._bulks = GatewayFixture(node), work(node)
+        self.act, self.read = self.gateway.act, self.gateway.read
+        stored = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+        self._packages = PackageCache.for_voter(stored, node.limits)
+        self._processes, self._opened = ProcessCache(REGISTRY, node.limits), {}
+        self._executor, self._sent = StepExecutor(), {}
+        self._handler = WorkerRequestHandler(
+            agent=_AGENT,
+            forwarder=node.forwarder,
+            payloads=node.payloads,
+            limits=node.limits,
+            **dict.fromkeys(("versions", "groups", "gates", "dispatch")),
+        )
+        self.before_commit = None
+        """Awaited with each command of a worker. It may raise `OwnerDied`."""
+        self.started = []
+        """The orders of all attempts."""
+
+    async def apply(self, files):
+        await Site(self.node).apply_files(files)
+
+    async def submit(self, *values, process="job"):
+        content = payload.encode_documents(documents(*values))
+        return await self._submit(d.SubmitRequest(process=process), content)
+
+    async def retry(self, execution):
+        return await self._submit(d.SubmitRequest(retry_of=execution))
+
+    async def bulk(self, action, selection=None, **options):
+        """Run a bulk action and the executions that it starts. Return its items."""
+        fields = {"action": action, "filter": selection or {"process": "job"}, "options": options}
+        name = (await self.act("begin_bulk", "", **fields))["id"]
+        for _ in range(1_000):
+            self._bulks._not_before_s.clear()
+            await self._bulks.tick()
+            await self.settle()
+            if self.node.state.controls.bulks[name].is_finished:
+                return (await self.read("bulk_items", name))["items"]
+        raise AssertionError(f"the bulk {action} does not end")
+
+    async def settle(self):
+        """Run all executions. The newest goes first, unless a concurrency key orders them."""
+        state = self.node.state
+        while ready := [
+            one for one in state.executions.values() if one.ready_serial or one.state == "ASSIGNED"
+        ]:
+            await self._run(ready[-1])
+        assert not state.executions, [one.state for one in state.executions.values()]
+
+    async def call(self, message):
+        kind = message.WhichOneof("kind")
+        if kind == "word" and self.before_commit:
+            await self.before_commit(message.word.commands)
+        handle = getattr(self._handler, "commit_commands" if kind == "word" else kind)
+        answer = await handle(getattr(message, kind))
+        answer.done = True
+        return answer
+
+    async def close(self):
+        self._executor.close()
+        for opened in self._opened.values():
+            await opened.close()
+
+    async def _submit(self, request, content=b""):
+        request.credentials.CopyFrom(ADMIN)
+        request.submissions.add(idempotency_key=f"key {next(self._keys)}", input=content)
+        (result,) = (await self.gateway.service.submit(request, 60.0)).results
+        assert not result.refused_code, result.refused_message
+        return result.execution
+
+    async def _run(self, execution):
+        node, state = self.node, self.node.state
+        if execution.state == "PENDING":
+            owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
+            assignment = c.AssignExecution(epoch=state.epoch, execution=execution.id, **owner)
+            await node.commit_command(assign_execution=assignment)
+        rows = await node.store.payloads(assignment_messages.required_payloads(execution))
+        order = assignment_messages.run_message(state, rows, execution)
+        await self._send_packages(w.ToWorker(run=order))
+        self.started.append(order)
+        self._opened[order.version] = self._processes.open(order.version, order.environment)
+        parts = (self, HeldLease(), ClusterClock(), self._processes, self._executor, node.limits)
+        runner = ExecutionRunner(order, Services(*parts, settle_ms=10), _acknowledged)
+        with contextlib.suppress(OwnerDied):
+            await runner.run()
+        assert execution.id not in state.executions, f"it stays {execution.state}"
+
+    async def _ask_worker(self, request):
+        await self._send_packages(w.ToWorker(request=request))
+        limits = self.node.limits
+        return await node_requests.handle_request(request, self._processes, REGISTRY, limits)
+
+    async def _send_packages(self, message):
+        for package in await self._packages.needed_by(message):
+            if self._sent.get(package.version) != package.content:
+                self._sent[package.version] = package.content
+                self._processes.put(package.version, package.content)
+
+
+def _acknowledged(*_):
+    done = asyncio.get_running_loop().create_future()
+    done.set_result(None)
+    return done
+
+
+@contextlib.asynccontextmanager
+async def working_node(folder, limits=None):
+    async with one_node(folder, limits) as node:
+        working = WorkingNode(node)
+        try:
+            yield working
+        finally:
+            await working.close()

@@ -1,0 +1,1 @@
+"""Generated histories in which an operator repairs failures through the real actions."""

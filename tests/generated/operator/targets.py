@@ -1,0 +1,99 @@
+"""A database, a folder and a bank that keep their contents, and a model of the right contents."""
+
+import asyncio
+import contextlib
+import json
+import re
+import sqlite3
+
+_SCHEMA = """
+PRAGMA synchronous = OFF;
+BEGIN;
+CREATE TABLE source (id INTEGER PRIMARY KEY, price INTEGER, version INTEGER);
+CREATE TABLE mirror (id INTEGER PRIMARY KEY, price INTEGER);
+CREATE TABLE total (id INTEGER PRIMARY KEY, price INTEGER);
+CREATE TABLE ledger (id INTEGER, price INTEGER, version INTEGER);
+CREATE TABLE lines (id INTEGER, price INTEGER);
+CREATE TABLE stock (id INTEGER, price INTEGER, shop INTEGER DEFAULT 1);
+CREATE TABLE refused (target TEXT, id INTEGER);
+CREATE VIEW empty_stock AS SELECT 1;
+CREATE TRIGGER empties INSTEAD OF INSERT ON empty_stock BEGIN DELETE FROM stock; END;
+"""
+_REFUSE = """
+CREATE TRIGGER refuse_{0}_{1} BEFORE {1} ON {0} WHEN ('{0}', new.id) IN (SELECT * FROM refused)
+BEGIN SELECT RAISE(ABORT, 'the row is refused'); END;
+"""
+_TABLES = ("mirror", "total", "ledger", "lines", "stock")
+
+
+def expected(target, changes):
+    """Return the rows of a target after a clean run of these `(id, price, version)` changes."""
+    rows = sorted({id_: price for id_, price, _ in changes}.items())
+    return {
+        "mirror": [row for row in rows if row[1]],
+        "pay": sorted(changes),
+        "ledger": sorted(changes),
+        "lines": sorted(rows * 2),
+        "total": [(0, sum(price for _, price in rows))],
+    }.get(target, rows)
+
+
+class Targets:
+    def __init__(self, folder, database):
+        self.folder, self.sql, self.payments, self.port = folder, database.execute, [], 0
+        triggers = (_REFUSE.format(one, verb) for one in _TABLES for verb in ("INSERT", "UPDATE"))
+        database.executescript(_SCHEMA + "".join(triggers) + "COMMIT;")
+        self.refused = set()
+
+    def files(self, process):
+        """Return a repository with this process."""
+        connections = {
+            "db": ("sql", {"url": f"sqlite:///{self.folder}/shop.db"}),
+            "files": ("file", {"root": str(self.folder)}),
+            "bank": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
+        }
+        settings = {name: one for name, (_, one) in connections.items()}
+        files = {
+            "processes/job": process,
+            "environments/dev": {"environment": "dev", "connections": settings},
+        }
+        for name, (kind, _) in connections.items():
+            files[f"connections/{name}"] = {"connection": name, "connector": kind}
+        return {f"{name}.yaml": json.dumps(content) for name, content in files.items()}
+
+    def refuse(self, target="", ids=()):
+        self.refused = {(target, id_) for id_ in ids}
+        self.sql("DELETE FROM refused")
+        for row in self.refused:
+            self.sql("INSERT INTO refused VALUES (?, ?)", row)
+
+    def rows(self, target):
+        if target == "pay":
+            return sorted(self.payments)
+        if target == "export":
+            path = self.folder / "export.json"
+            rows = json.loads(path.read_text()) if path.exists() else []
+            return sorted((row["id"], row["price"]) for row in rows)
+        return sorted(
+            self.sql(f"SELECT {'*' if target == 'ledger' else 'id, price'} FROM {target}")
+        )
+
+    async def serve_bank(self, reader, writer):
+        with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError):
+            length = re.search(rb"(?i)content-length: (\d+)", await reader.readuntil(b"\r\n\r\n"))
+            row = json.loads(await reader.readexactly(int(length[1])))
+            status = 422 if ("pay", row["id"]) in self.refused else 200
+            if status == 200:
+                self.payments.append((row["id"], row["price"], row["version"]))
+            writer.write(
+                b"HTTP/1.1 %d X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status
+            )
+
+
+@contextlib.asynccontextmanager
+async def open_targets(folder):
+    with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
+        targets = Targets(folder, database)
+        async with await asyncio.start_server(targets.serve_bank, "127.0.0.1", 0) as server:
+            targets.port = server.sockets[0].getsockname()[1]
+            yield targets
