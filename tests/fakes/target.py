@@ -11,12 +11,12 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.component.writes import SENDS
+from molecule.component.writes import APPENDS, SENDS, Writes
 from molecule.connectors.sql.batches.tables import converted_values
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
@@ -226,7 +226,7 @@ class Upsert(SendOperation):
     """Writes several documents with one request, and refuses those with a field `refused`."""
 
     effect = Effect.IDEMPOTENT
-    writes = SENDS
+    writes = Writes(WriteKind.OVERWRITE)
     writes_batches = True
 
     def prepare_rows(self, rows, context):
@@ -256,7 +256,7 @@ class Upsert(SendOperation):
 @operation("target.insert", _SPEC)
 class Insert(Upsert):
     effect = Effect.ONCE
-    writes = SENDS
+    writes = APPENDS
 
 
 @trigger("target.never", Spec(summary="Causes nothing.", fields={}))

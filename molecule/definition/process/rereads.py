@@ -15,7 +15,13 @@ from typing import Final
 
 from molecule.component.writes import Writes
 from molecule.definition.process import step_roles
-from molecule.definition.process.model import OutputMode, RereadPlan, RowSource, StepNode
+from molecule.definition.process.model import (
+    OutputMode,
+    ProcessDefinition,
+    RereadPlan,
+    RowSource,
+    StepNode,
+)
 from molecule.model.effect import Effect, WriteKind
 
 _OVERWRITING: Final = frozenset({WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE})
@@ -119,6 +125,20 @@ def relies_on_keys(step: StepNode) -> bool:
     """Return whether only its effect keys keep a write from being applied twice."""
     is_write = step.effect is Effect.IDEMPOTENT and step_roles.delivers(step)
     return is_write and step.writes.kind not in (*_OVERWRITING, WriteKind.CLEAR)
+
+
+def repeated_removals(definition: ProcessDefinition, write: str) -> list[str]:
+    """Return the steps that would run again although a write after them skips its rows.
+
+    No operator is asked before a `try`, a failover or a trigger repeats work, so they must not.
+    """
+    removing = definition.rereads.unpaired.get(write, ())
+    return [
+        step.path
+        for step in (definition.all_steps() if removing else ())
+        if step.path in removing and step.effect is Effect.IDEMPOTENT
+        if _setting(step, "exactly_once") is False
+    ]
 
 
 def _is_deduplicated(step: StepNode) -> bool:

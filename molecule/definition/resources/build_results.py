@@ -14,6 +14,7 @@ from molecule.component.spec import FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
+from molecule.definition.process.rereads import repeated_removals
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.names import Names
@@ -134,7 +135,9 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.UNDOES: any(step.undo for step in steps),
         **{version_traits.ONCE_IN_LOAD + path: True for path in once},
         **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
-        version_traits.MAY_REMOVE_OWN_ROWS: bool(rereads.unpaired),
+        version_traits.MAY_REMOVE_OWN_ROWS: any(
+            repeated_removals(definition, path) for path in rereads.unpaired
+        ),
         version_traits.ONLY_READS: _only_reads(steps),
         version_traits.LOADS: any(reads.values()),
         **{version_traits.MAY_LOAD + path: not is_list for path, is_list in reads.items()},

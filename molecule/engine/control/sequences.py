@@ -102,7 +102,7 @@ def advance(run: Run, sequence: Sequence) -> None:
         if failure := body_retries.check_combined_list(run, sequence, node):
             run.fail_step(sequence, failure)
             return
-        body_retries.before_step(sequence, node)
+        body_retries.before_step(run, sequence, node)
     if is_loose or (run.load is not None and sequence.documents.has_batches):
         if unpacking.needs_documents(run, sequence, node):
             if not unpacking.unpack(run, sequence, node):

@@ -7,7 +7,7 @@ marked before that step starts, so the checkpoint that holds the step's intent a
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.definition.process import step_roles
+from molecule.definition.process import rereads, step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.flow.step_contexts import EMPTY
@@ -38,12 +38,14 @@ def rule_out_subsets(sequence: Sequence, documents: list[Document]) -> None:
             _mark(block, documents)
 
 
-def before_step(sequence: Sequence, node: StepNode) -> None:
+def before_step(run: Run, sequence: Sequence, node: StepNode) -> None:
     """Prevent the retries that would be unsafe once this step has started."""
     for block in _retrying_blocks(sequence):
         # A retry would add the failed inputs to a list whose effect key is already used.
         is_partial = node.effect is Effect.IDEMPOTENT and block.caught and _combines(block)
-        if is_partial or node.is_unrepeatable:
+        removals = rereads.repeated_removals(run.process.definition, node.path)
+        may_lose_rows = any(step_roles.is_inside(path, block.node) for path in removals)
+        if is_partial or may_lose_rows or node.is_unrepeatable:
             _mark(block, sequence.documents.items)
 
 

@@ -149,3 +149,14 @@ async def test_a_redrive_has_the_keys_of_the_read_that_made_its_dead_letter(shop
         redrive.begins_at, redrive.input = "all", payload.encode_documents([corrected])
         assert (await redrive.outcome()).state == "COMPLETED"
     assert shop.ids() == [1, 2, 3, 4, 5, 6]
+
+
+async def test_a_try_does_not_repeat_an_undeclared_statement_before_written_rows(shop):
+    change(shop, "UPDATE orders SET n = -1 WHERE id = 4")
+    clear = CLEAR.replace("write_kind: clear", "effect: idempotent")
+    await shop.run(
+        f"{{id: safe, type: try, retries: 1, delay: 50ms, body: [{clear}, {READ}, {INSERT}], "
+        "catch: [{steps: [{id: lost, type: raise, code: LOST}]}]}",
+        state="FAILED",
+    )
+    assert shop.ids() == [1, 2, 3]
