@@ -194,6 +194,8 @@ class Receipt:
     skipped: int = 0
     already_written: int = 0
     """The accepted records that an earlier request with the same effect key had written."""
+    skipped_at: tuple[int, ...] = field(default=(), compare=False, kw_only=True)
+    """The indexes of the skipped records among those that were sent, if they are known."""
 
 
 @dataclass(frozen=True, slots=True)

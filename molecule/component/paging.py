@@ -67,4 +67,5 @@ def _total(receipts: list[Receipt]) -> Receipt:
         sum(one.sent for one in receipts),
         sum(one.accepted for one in receipts),
         sum(one.skipped for one in receipts),
+        sum(one.already_written for one in receipts),
     )

@@ -6,19 +6,16 @@ from typing import Any, Final
 import orjson
 
 from molecule.model.naming import part_ids
+from molecule.model.records import journal
 from molecule.model.runtime.failed_steps import RESUME_SLOT
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
 from molecule.storage.read_pool import Rows
 
-_LINK_PREFIX: Final = "\x01"
+LINK_PREFIX: Final = "\x01"
 """Precedes an execution's id in the name of a `history_track` row that is a link, not a key."""
 _EXECUTION_ACTOR: Final = "execution:"
-_UNTRACKED: Final = (
-    "FROM history AS h WHERE environment = ?1 AND (submitted_at_ms < ?3 OR NOT EXISTS "
-    "(SELECT 1 FROM history_track AS t WHERE t.execution = h.execution AND +t.name = ?2))"
-)
-"""The finished executions that lack a business key, or took it from their first document only."""
+END_OF_TIME_MS: Final = 2**62
 _KEYS_AT_ONCE: Final = 2_000
 
 
@@ -43,7 +40,7 @@ def links(view: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
     if view["origin"] == view["id"] and not view["actor"].startswith(_EXECUTION_ACTOR):
         return ()
     names = predecessors(view["id"], view["origin"], view["actor"])
-    return tuple((_LINK_PREFIX + name, "") for name in names)
+    return tuple((LINK_PREFIX + name, "") for name in names)
 
 
 class ErasureQueries:
@@ -85,7 +82,7 @@ class ErasureQueries:
     async def successors(self, execution: str) -> list[str]:
         """Return the finished retries and dispatched children that have a link to an execution."""
         sql = "SELECT execution FROM history_track WHERE name = ?"
-        return await self._column(sql, _LINK_PREFIX + execution)
+        return await self._column(sql, LINK_PREFIX + execution)
 
     async def received(self, execution: str) -> list[str]:
         """Return the links of the queue items and collected documents that an execution got."""
@@ -96,21 +93,43 @@ class ErasureQueries:
         return await self._names(
             "SELECT execution FROM history_track CROSS JOIN history AS h USING (execution) "  # noqa: S608
             f"WHERE name = ? AND {sql_queries.body_field('origin', self._cipher)} = ?",
-            *(_LINK_PREFIX + origin, origin),
+            *(LINK_PREFIX + origin, origin),
         )
 
-    async def count_untracked(self, environment: str, name: str, since_ms: int) -> Rows:
-        """Return each process with the number of its executions that the key does not cover."""
-        sql = f"SELECT process, count(*) {_UNTRACKED} GROUP BY +process ORDER BY 2"
-        return await self._scan(sql, (environment, name, since_ms))
+    async def period_from(self, from_ms: int, rows: int) -> range:
+        """Return the next period in which about so many executions ended. The last one is open."""
+        sql = "SELECT ended_at_ms FROM history WHERE ended_at_ms > ? ORDER BY 1 LIMIT 1 OFFSET ?"
+        return range(from_ms, min(await self._column(sql, from_ms, rows), default=END_OF_TIME_MS))
 
-    async def untracked_with(
-        self, environment: str, name: str, since_ms: int, process: str, text: str
-    ) -> list[str]:
-        """Return those executions of one process that may contain a string."""
-        may_contain = self._may_contain("h.execution", "?5")
-        sql = f"SELECT execution {_UNTRACKED} AND process = ?4 AND {may_contain}"
-        return await self._names(sql, environment, name, since_ms, process, _escaped(text))
+    async def count_since(self, environment: str, from_ms: int) -> Rows:
+        """Return each process with the number of its executions that have ended since a time."""
+        return await self._scan(
+            "SELECT process, count(*) FROM history WHERE ended_at_ms >= ? AND environment = ? "
+            "GROUP BY +process",
+            (from_ms, environment),
+        )
+
+    async def unindexed_with(
+        self, environment: str, name: str, value: str, period: range, *, journaled_ms: int
+    ) -> list[tuple[str, str]]:
+        """Return the id and process of the executions that may have a key without an index entry.
+
+        Before `journaled_ms`, executions took their keys from their first document only.
+        """
+        keyed = "SELECT 1 FROM journal_parts WHERE execution = h.execution AND key_bytes"
+        is_indexed = (
+            f"iif(EXISTS ({keyed}), EXISTS ({keyed} AND instr({self._plain('content')}, ?4)), "  # noqa: S608
+            "submitted_at_ms >= ?5 AND EXISTS "
+            "(SELECT 1 FROM history_track AS t WHERE t.execution = h.execution AND +t.name = ?2))"
+        )
+        (packed,) = await self._column(
+            "SELECT json_group_array(json_array(execution, process)) FROM history AS h "  # noqa: S608
+            "WHERE ended_at_ms >= ?6 AND ended_at_ms < ?7 AND environment = ?1 "
+            f"AND iif({is_indexed}, 0, {self._may_contain('h.execution', '?3')})",
+            *(environment, name, _escaped(value), journal.all_records_marker(name)),
+            *(journaled_ms, period.start, period.stop),
+        )
+        return list(map(tuple, orjson.loads(packed)))
 
     async def that_may_contain(self, executions: Iterable[str], text: str) -> list[str]:
         """Return the executions whose rows contain a string, or refer to content that may."""

@@ -127,6 +127,8 @@ class _Search:
             self._consider_rows(row_ids)
         else:
             self._consider_unsummarized()
+            if (text := self._query.text) and text.in_journal:
+                self._consider("history AS h", f"h.execution {_IN_JSON}", _as_json(text.in_journal))
             for summaries in self._promising_summaries():
                 self._consider_rows(self._candidates(summaries))
         return [row_id for _, _, row_id in self._page]
@@ -148,7 +150,7 @@ class _Search:
             f"ORDER BY 1 {self._direction}, 2 {self._direction} LIMIT ?",
             [*bound, *values, self._limit],
         )
-        self._page = sorted(self._page, reverse=self._order.descending)[: self._limit]
+        self._page = sorted(set(self._page), reverse=self._order.descending)[: self._limit]
 
     def _consider_rows(self, row_ids: str) -> None:
         self._consider("history AS h NOT INDEXED", f"h.rowid {_IN_JSON}", f"[{row_ids}]")

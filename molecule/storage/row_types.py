@@ -175,10 +175,14 @@ class TextSearch:
     text: str
     readable: frozenset[str] | None = None
     """The only processes, as `ENVIRONMENT/PROCESS`, whose errors and business keys are searched."""
+    in_journal: frozenset[str] = frozenset()
+    """The executions in whose record journal the whole text is the value of a business key."""
 
-    def matches(self, process: str, *, names: Iterable[str], payloads: Iterable[str]) -> bool:
+    def matches(self, process: str, *, names: tuple[str, ...], payloads: Iterable[str]) -> bool:
         """Return whether an execution of `process` (`ENVIRONMENT/PROCESS`) has the text."""
         is_readable = self.readable is None or process in self.readable
+        if is_readable and not self.in_journal.isdisjoint(names):
+            return True
         wanted = self.text.encode().lower()
         return any(
             wanted in text.encode().lower() for text in (*names, *(payloads if is_readable else ()))

@@ -180,10 +180,11 @@ def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tu
     prefilter = re.sub(r'["\\\x00-\x1f]', "%", pattern)  # JSON escapes these characters.
     condition = (
         f"(h.execution {like} OR {readable} AND "
-        f"EXISTS ({_OWN_KEYS} AND {key}) "
+        f"(EXISTS ({_OWN_KEYS} AND {key}) OR h.execution {_IN_JSON}) "
         f"OR {may_match} AND ({body_field('error_code', cipher)} {like} "
         f"OR {readable} AND {body_field('error', cipher)} {like}))"
     )
+    key_values += (_as_json(search.in_journal),)
     return condition, pattern, *processes, *key_values, prefilter, pattern, *processes, pattern
 
 

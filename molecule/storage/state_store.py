@@ -34,6 +34,7 @@ from molecule.storage import (
     timeline_packs,
     unused_space,
 )
+from molecule.storage.counted_writes import read_counted_writes
 from molecule.storage.daily_balances import DailyBalances
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.erasure_queries import ErasureQueries
@@ -552,6 +553,11 @@ class StateStore:
             return staged
         stored = await self._lookup(sql_queries.HISTORY_ONE, (execution,))
         return self._history(stored[0]) if stored else None
+
+    async def counted_writes(self, origin: str) -> Mapping[str, int] | None:
+        """Return the writes by step that the finished executions with an origin have counted."""
+        buffered = self._buffer.history_rows()
+        return await read_counted_writes(origin, buffered, self._lookup, self.history_one)
 
     def _history(self, columns: tuple[Any, ...]) -> HistoryRow:
         row = sql_queries.history_row(columns, self._cipher)

@@ -65,11 +65,14 @@ class LoadHistory:
 
 class _NamedLoad(Load):
     name = begins_at = ""
+    counted_writes = None
 
     def order(self):
         order = super().order()
         order.execution, order.rules = self.name, RULES_VERSION
         order.begins_at = self.begins_at
+        order.counted_writes.update(self.counted_writes or {})
+        order.has_counted_writes = self.counted_writes is not None
         return order
 
 

@@ -1,10 +1,30 @@
 """Read the balance and the record journal of in-memory executions."""
 
 from dataclasses import asdict
+from types import SimpleNamespace
 
+from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol.instructions import Commit, Finish
 from molecule.model.records.balance import balance_of
 from molecule.model.records.journal import key_digest
 from molecule.model.records.journeys import journeys
+
+
+def observe(monkeypatch):
+    """Return a run that collects the reports of the executions which a worker runs from now on."""
+    seen = SimpleNamespace(name="e1", finishes=[], kept=SimpleNamespace(journal=[]))
+    handle = Interpreter.handle
+
+    def observed(self, event):
+        instructions = handle(self, event)
+        for item in instructions:
+            if isinstance(item, Commit | Finish):
+                seen.kept.journal += (("e1", part) for part in item.journal)
+                seen.finishes.append(item)
+        return instructions
+
+    monkeypatch.setattr(Interpreter, "handle", observed)
+    return seen
 
 
 def balance(run):

@@ -5,6 +5,7 @@ from collections import Counter
 import orjson
 
 from molecule.definition.process import step_roles
+from molecule.model.encoding import payload
 from molecule.model.records.id_lists import descends
 from tests.fakes import records
 from tests.generated.reference.steps import WRITES
@@ -41,8 +42,13 @@ def _count_mistakes(run):
 
 def _journal_mistakes(case, run):
     steps = run.process.definition.all_steps()
-    if run.process.definition.options.track is None or any(map(step_roles.combines, steps)):
+    if run.process.definition.options.track is None:
         return
+    combining = {step.path for step in steps if step_roles.combines(step)}
+    flows = run.process.definition.flow.steps
+    later = {path for path, flow in flows.items() if combining.intersection(flow.via)}
+    members = _members(run)
+    unclaimed = {pair for pair in _writes(run) if pair[0] in later}
     rejected = [(one.stood_at, one.document.id) for one in run.letters]
     for position, row in enumerate(case.rows):
         name = f"0.{position}" if case.is_read else str(position)
@@ -54,5 +60,29 @@ def _journal_mistakes(case, run):
                 if event.kind == kind and (kind == "rejected" or event.system in WRITES)
             )
             traced = {(event.step, one) for event in events for one in event.documents}
-            if traced != (own := {pair for pair in actual if descends(pair[1], name)}):
+            own = {pair for pair in actual if pair[0] not in later and descends(pair[1], name)}
+            # A combined document has the id of only one of its rows.
+            own |= {pair for pair in traced if pair[0] in later and pair in actual}
+            if kind == "delivered":
+                unclaimed -= traced
+                own = {pair for pair in own if pair not in members}
+                own |= {pair for pair, ids in members.items() if row["id"] in ids}
+            if traced != own:
                 yield name, kind, traced, own
+    is_followed = not any(flow.is_opaque for flow in flows.values())
+    if is_followed and (unclaimed := {one for one in unclaimed if "empty" not in one[1]}):
+        yield "writes that are in no trace", unclaimed
+
+
+def _members(run):
+    """Return the rows in each written array that directly combines the source's rows."""
+    flows, members = run.process.definition.flow.steps, {}
+    for key, body in run.target.received:
+        step, _, name = key.partition("/")[2].rpartition("/")
+        flow, value = flows.get(step), payload.decode_value(body)
+        if flow and flow.facts.packer and isinstance(value, list):
+            is_direct = all(flows[one].facts.system == "target.source" for one in flow.via[:-1])
+            if is_direct and all(isinstance(row, dict) and "id" in row for row in value):
+                ids = members.setdefault((step, name.partition("~")[0]), set())
+                ids.update(row["id"] for row in value)
+    return members

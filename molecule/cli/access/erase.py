@@ -148,8 +148,7 @@ def _request(
     """Plan or erase in each environment, and print the reports."""
     reports: list[Mapping[str, Any]] = []
     for environment in environments:
-        call = routes.ERASE.request(f"erase data in {environment}", environment, body=body)
-        reports.append(report := cluster.request(call).value)
+        reports.append(report := _until_searched(cluster, environment, body))
         recorded = f" (erasure {report['erasure']})" if report["erasure"] else ""
         output.print_status(f"{environment}: {report['summary']}{recorded}")
         if shared.output == "table" and report["erased"]:
@@ -157,6 +156,19 @@ def _request(
         _print_obstacles("not erased", report["kept"])
     _print_unsearched(reports)
     return reports
+
+
+def _until_searched(
+    cluster: ClusterClient, environment: str, body: Mapping[str, Any]
+) -> Mapping[str, Any]:
+    """Repeat a request until its search is done, and return a report of all that was erased."""
+    call = routes.ERASE.request(f"erase data in {environment}", environment, body=body)
+    earlier: list[Mapping[str, Any]] = []
+    while (report := cluster.request(call).value).get("searching"):
+        output.print_status(f"{environment}: {report['summary']}; the search continues")
+        if not report["plan"]:
+            earlier += report["erased"] or ()
+    return {**report, "erased": [*earlier, *report["erased"]]} if earlier else report
 
 
 def _print_obstacles(verdict: str, groups: Sequence[Mapping[str, Any]]) -> None:

@@ -82,6 +82,6 @@ def _print_table(balances: Sequence[Mapping[str, Any]], first_columns: Sequence[
     output.print_table(rows, (*first_columns, "role", "step", "system", *counts))
     if uncounted := sum(one["totals"]["uncounted"] for one in balances):
         output.print_status(
-            f"{output.pluralize(uncounted, 'execution')} reported no counts; an execution does "
-            "so from its first checkpoint"
+            f"{output.pluralize(uncounted, 'execution')} reported no counts or no final ones; "
+            "records that were written after the last checkpoint are not counted as delivered"
         )

@@ -145,7 +145,7 @@ class ODataBatch:
             for position, error in sorted(errors.items())
         )
         detail = f"{len(records) - len(failed)} records written, {len(failed)} rejected"
-        receipt = Receipt(len(records), len(records) - len(failed) - repeated, repeated)
+        receipt = Receipt(len(records), len(records) - len(failed), already_written=repeated)
         return Reply((results,), detail, failed_records=failed, receipt=receipt)
 
     def _write(self, position: int, record: Any, version: int, request: Request) -> _Write:

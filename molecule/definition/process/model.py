@@ -406,6 +406,10 @@ class StepFlow:
     is_unpacked: bool
     """Whether the input was combined and then split again."""
     combines: bool
+    unpacks: bool
+    """Whether the step splits combined documents, or the responses to them."""
+    adds_data: bool
+    """Whether the output may hold data that the input does not have."""
 
 
 @dataclass(frozen=True, slots=True)

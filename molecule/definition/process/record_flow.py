@@ -34,6 +34,8 @@ class _Position:
     upstream: frozenset[str] = frozenset({""})
     is_handler: bool = False
     is_unpacked: bool = False
+    is_grouped: bool = False
+    """Whether each document is a combined one, or the response to one."""
 
 
 def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> RecordFlow:
@@ -59,6 +61,9 @@ def _walk(
     last_write = max((index for index, step in enumerate(steps) if _writes([step])), default=-1)
     for index, step in enumerate(steps):
         role, has_later = _role(step), writes_after or index < last_write
+        is_first_list = has_later and not at.via and step.output.mode is OutputMode.REPLACE
+        if role is Role.TARGET and step.spec.reads_outside and is_first_list:
+            role = Role.SOURCE  # Many APIs take a query as a POST.
         after = _after(step, role, at)
         system = after.system if role is Role.SOURCE else _system(step)
         facts = StepFacts(step.path, role.value, system, at.source, at.packer, int(at.is_handler))
@@ -72,6 +77,8 @@ def _walk(
             _is_opaque(step),
             at.is_unpacked,
             step_roles.combines(step),
+            at.is_grouped and _splits(step),
+            _adds_data(step, role),
         )
         for undo in [one for one in step_roles.nested(step.undo) if step_roles.delivers(one)][-1:]:
             flows[undo.path] = replace(
@@ -128,6 +135,8 @@ def _after(step: StepNode, role: Role, at: _Position) -> _Position:
     is_unpacked = bool(at.packer) and step.type in ("split", "xml.split")
     packer = step.path if role is Role.PACK else at.packer if step.type == "script" else ""
     at = replace(at, via=(*at.via, step.path), packer=packer, is_unpacked=is_unpacked)
+    stays_grouped = at.is_grouped and not (_splits(step) or step_roles.combines(step))
+    at = replace(at, is_grouped=role is Role.PACK or stays_grouped)
     if role is not Role.SOURCE:
         return at
     return replace(
@@ -146,7 +155,7 @@ def _role(step: StepNode) -> Role:
         ):
             return Role.VARYING
         is_read = step.spec.reads_outside or step.type == "edi.receive"
-        if step_roles.delivers(step) and not is_read:
+        if step_roles.delivers(step) and (step.type == "http.request" or not is_read):
             return Role.TARGET
         return Role.SOURCE if replaces else Role.VARYING
     if step.type in ("combine", "xml.combine"):
@@ -160,6 +169,16 @@ def _role(step: StepNode) -> Role:
     if step_roles.flattens(step) or (step.built_in_type == "map" and step.config.boolean("nest")):
         return Role.VARYING
     return Role.PLAIN if step.built_in_type in _ONE_TO_ONE else Role.VARYING
+
+
+def _splits(step: StepNode) -> bool:
+    return step.type in ("split", "xml.split") or step_roles.flattens(step)
+
+
+def _adds_data(step: StepNode, role: Role) -> bool:
+    is_local = step.kind != "operation" or step.type.startswith(("data.", "pgp."))
+    receives = not is_local or step.type in ("await", "approval")
+    return role is Role.SOURCE or (receives and step.output.mode is not OutputMode.KEEP)
 
 
 def _is_opaque(step: StepNode) -> bool:

@@ -1,7 +1,8 @@
 """Record the origin and the business keys of documents.
 
 A key is taken from the first list that has it: the input, or else the output of a step. Later steps
-may give the same field another meaning, so they are not searched.
+may give the same field another meaning, so they are not searched. The journal states whether
+records can enter in another way, because an erasure must then read the execution's data.
 """
 
 from collections import Counter
@@ -21,7 +22,11 @@ from molecule.model.document import Document
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, Kind, Mark, key_digests
+from molecule.model.records.journal import ALL_RECORDS, Heading, Kind, Mark, key_digests
+from molecule.model.records.tally import Role
+
+Key = Expression | str
+"""The expression for a business key, or the name of the field that holds it."""
 
 
 def record_input(run: Run) -> None:
@@ -69,6 +74,57 @@ def record_row_numbers(run: Run, flow: StepFlow, items: Sequence[Document]) -> N
     entries.defer(run, items, work)
 
 
+def record_pieces(run: Run, flow: StepFlow, items: Sequence[Document]) -> None:
+    """Record the documents that were split from combined ones, and the keys that they repeat."""
+    head = Heading(Kind.KEYS, flow.facts.path, flow.via_after, marks=Mark.PIECES.value)
+
+    def work() -> None:
+        new = _wanted(run, flow)
+        known = {name: one for name, one in _wanted(run, None).items() if name not in new}
+        for part in entries.parts(run, items):
+            ids = entries.ids_of(part)
+            keys = {name: keys_of(run, one, part) for name, one in known.items()}
+            repeated = ",".join(name for name, (_, texts) in keys.items() if texts)
+            entries.write(run, replace(head, system=repeated), ids)
+            for name, (own, texts) in keys.items():
+                entries.write(run, replace(head, detail=name), own, keys=key_digests(name, texts))
+
+    entries.defer(run, items, work)
+
+
+def keys_of(run: Run, key: Key, part: Rows | list[Document]) -> tuple[IdList, list[str]]:
+    """Return the documents that have a key, and their keys."""
+    if isinstance(key, str):
+        documents = part.documents() if isinstance(part, Rows) else part
+        return _texts(entries.ids_of(part), [(one.fields or {}).get(key) for one in documents])
+    names = Names(
+        execution=run.bound_execution,
+        environment=run.bound_environment,
+        now_ms=run.facts.submitted_at_ms,
+        seed=run.facts.seed,
+    )
+    return _texts(entries.ids_of(part), _evaluate(key, part, names))
+
+
+def field_link(key: Key) -> dict[str, str] | None:
+    """Return the `link` that names the field of a key, unless the key is computed."""
+    if isinstance(key, str):
+        return {"field": key}
+    path = field_usage(key.source).copied
+    return {"field": str(path.steps[-1])} if path and path.steps else None
+
+
+def _is_only_list(run: Run, step: str) -> bool:
+    """Return whether all data enters through this step's output, or the reads that lead to it."""
+    flows, state = run.ledger.flow.steps, run.process.definition.state
+    leading = {step, *flows[step].upstream} if step else ()
+    return not (state and state.persistent) and all(
+        path in leading and flow.facts.role == Role.SOURCE
+        for path, flow in flows.items()
+        if flow.adds_data
+    )
+
+
 def _wanted(run: Run, flow: StepFlow | None) -> Mapping[str, Expression]:
     track, keyed = run.process.definition.options.track, run.ledger.keyed
     return {
@@ -81,16 +137,9 @@ def _wanted(run: Run, flow: StepFlow | None) -> Mapping[str, Expression]:
 def _record_keys(
     run: Run, head: Heading, wanted: Mapping[str, Expression], items: Sequence[Document]
 ) -> None:
-    ledger, facts = run.ledger, run.facts
-    names = Names(
-        execution=run.bound_execution,
-        environment=run.bound_environment,
-        now_ms=facts.submitted_at_ms,
-        seed=facts.seed,
-    )
+    ledger = run.ledger
     for part in entries.parts(run, items) if wanted else ():
-        ids = entries.ids_of(part)
-        keys = {name: _texts(ids, _evaluate(one, part, names)) for name, one in wanted.items()}
+        keys = {name: keys_of(run, one, part) for name, one in wanted.items()}
         if (
             ledger.journal is not None
             and not (head.step or head.marks)
@@ -102,7 +151,10 @@ def _record_keys(
         for name, (own, texts) in keys.items():
             if texts and head.step not in ledger.keyed.setdefault(name, []):
                 ledger.keyed[name].append(head.step)
-            entries.write(run, replace(head, detail=name), own, keys=key_digests(name, texts))
+            named = replace(head, detail=name, system=ALL_RECORDS)
+            if not _is_only_list(run, head.step):
+                named.system, named.link = "", field_link(wanted[name])
+            entries.write(run, named, own, keys=key_digests(name, texts))
         absent = {name: wanted[name] for name, (_, texts) in keys.items() if not texts}
         if absent and not head.marks and (members := _array_items(run, head, part)):
             _record_keys(run, replace(head, marks=Mark.BY_POSITION.value), absent, members)

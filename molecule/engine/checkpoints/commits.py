@@ -180,7 +180,7 @@ class Committer:
             consumed,
             undo,
             run.caught_errors,
-            tally=b"" if run.facts.part_of else run.ledger.tally(),
+            tally=_tally(run, is_running=run.facts.marks_running and not self.is_finished),
         )
 
     def _finish(self, run: Run) -> Finish:
@@ -227,7 +227,7 @@ class Committer:
             tuple(run.quoted.items()),
             rows=None if is_resumable or run.load is None else run.load.totals,
             journal=run.ledger.journal.take() if run.ledger.journal else (),
-            tally=b"" if run.facts.part_of else run.ledger.tally(),
+            tally=_tally(run, is_running=False),
             resume_point=self._resume_point(run, failure) if is_kept and failure else None,
             held=run.held if is_held else None,
         )
@@ -289,6 +289,12 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
     invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
+
+
+def _tally(run: Run, *, is_running: bool) -> bytes:
+    if run.facts.part_of:
+        return b""
+    return run.ledger.tally(run.facts.counted_writes, is_running=is_running)
 
 
 def _too_many_failed(run: Run, allowed: int) -> Failure:

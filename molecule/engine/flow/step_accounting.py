@@ -5,7 +5,7 @@ from collections.abc import Sequence as SequenceOf
 
 from molecule.component import document_lists
 from molecule.definition.process.model import StepFlow, StepNode
-from molecule.engine.accounting import business_keys, entries, list_changes
+from molecule.engine.accounting import business_keys, entries, list_changes, removals
 from molecule.engine.flow import step_contexts
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Effects, Foreach, Paths, Sequence, Streamed, walk
@@ -77,10 +77,15 @@ def on_completed(run: Run, sequence: Sequence, outputs: DocumentList) -> None:
         ):
             count = len(sequence.documents[0].value) if count else 0
         if count != outputs.count or flow.via_after is not flow.via:
-            _count_change(run, flow, count, outputs.count)
+            if node.type == "diff":
+                removals.account(run, flow, count, tuple(outputs))
+            else:
+                _count_change(run, flow, count, outputs.count)
             if ledger.journal is not None:
                 _record_change(run, sequence, flow, outputs.items)
     if ledger.journal is not None and sequence.unmatched_depth is None and not node.spec.keeps:
+        if flow.unpacks:
+            business_keys.record_pieces(run, flow, tuple(outputs))
         business_keys.record_output(run, flow, tuple(outputs))
 
 
@@ -140,9 +145,17 @@ def _count_change(run: Run, flow: StepFlow, before: int, after: int) -> None:
     elif role == Role.PLAIN:
         count(path, "lost", abs(before - after))
     elif after > before:
-        count(path, "added", after - before)
+        count(path, "added", 0 if _splits_sent_records(run, flow) else after - before)
     else:
         count(path, "removed" if role == Role.VARYING else "merged", before - after)
+
+
+def _splits_sent_records(run: Run, flow: StepFlow) -> bool:
+    """Return whether a step splits combined records that a target has counted one by one."""
+    if not (flow.unpacks and flow.facts.packer):
+        return False
+    earlier = (run.ledger.flow.steps[path].facts for path in flow.upstream if path)
+    return any(one.role == Role.TARGET and one.packer == flow.facts.packer for one in earlier)
 
 
 def _record_change(run: Run, sequence: Sequence, flow: StepFlow, outputs: list[Document]) -> None:

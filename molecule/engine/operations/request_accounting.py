@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from typing import Any, Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
-from molecule.component.contract import Reply
+from molecule.component.contract import Receipt, Reply
 from molecule.definition.process.model import StepFlow
 from molecule.definition.process.record_flow import FILE_CONNECTORS
 from molecule.engine.accounting import entries
@@ -13,7 +13,7 @@ from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
 from molecule.model.records.journal import Heading, Kind
-from molecule.model.records.tally import Role
+from molecule.model.records.tally import REWRITTEN, Role
 
 _LINKED: Final = frozenset({"dispatch", "queue.put", "site.send", "collect"})
 
@@ -49,6 +49,10 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
             entries.add(run, entries.heading(run, flow, Kind.READ, file), [document])
     elif is_last:
         head = _delivery(run, flow, reply, file)
+        if head.kind == Kind.FILTERED and frame.pages is not None:
+            head = entries.heading(
+                run, flow, Kind.UNCONFIRMED, file
+            )  # Only the last page was skipped.
         if frame.node.type in _LINKED:
             head.link = {
                 name: str(fields[name]) for name in ("queue", "process", "site") if name in fields
@@ -80,7 +84,8 @@ def on_batch_written(
         return
     ledger, path = run.ledger, frame.node.path
     _count_receipt(run, flow, reply)
-    if frame.node.when is None and (ledger.journal is None or not refused):
+    receipt = reply.receipt or Receipt(0, 0)
+    if frame.node.when is None and (ledger.journal is None or not (refused or receipt.skipped_at)):
         ledger.count(path, "done", count_documents(items) - len(refused))
         if ledger.journal is not None:
             entries.add(run, _delivery(run, flow, reply), items)
@@ -92,7 +97,13 @@ def on_batch_written(
         written = [at for at, holds in enumerate(select(part)) if holds and at not in refused]
         ledger.count(path, "done", len(written))
         ledger.count(path, "bypassed", len(part) - len(refused) - len(written))
-        entries.write(run, head, entries.ids_of(part).take(written))
+        ids, skipped = entries.ids_of(part).take(written), set(receipt.skipped_at)
+        if skipped and len(ids) == receipt.accepted + len(skipped) and head.kind != Kind.UNDONE:
+            changed = [at for at in range(len(ids)) if at not in skipped]
+            for kind, indexes in ((Kind.DELIVERED, changed), (Kind.FILTERED, sorted(skipped))):
+                entries.write(run, entries.heading(run, flow, kind), ids.take(indexes))
+        else:
+            entries.write(run, head, ids)
 
     entries.defer(run, items, work)
 
@@ -107,12 +118,14 @@ def _count_receipt(run: Run, flow: StepFlow, reply: Reply) -> None:
     run.ledger.count(path, "sent", receipt.sent)
     run.ledger.count(path, "accepted", receipt.accepted - counted)
     run.ledger.count(path, "skipped", receipt.skipped + counted)
+    run.ledger.count(path, REWRITTEN, counted)
 
 
 def _delivery(run: Run, flow: StepFlow, reply: Reply, file: str = "") -> Heading:
     receipt, kind = reply.receipt, Kind.DELIVERED
     if flow.facts.role == Role.UNDO:
         kind = Kind.UNDONE
-    elif receipt and receipt.accepted + receipt.skipped + len(reply.failed_records) < receipt.sent:
-        kind = Kind.UNCONFIRMED
+    elif receipt and (missing := receipt.sent - receipt.accepted - len(reply.failed_records)) > 0:
+        is_skipped = not receipt.accepted and receipt.skipped >= missing
+        kind = Kind.FILTERED if is_skipped else Kind.UNCONFIRMED
     return entries.heading(run, flow, kind, file)

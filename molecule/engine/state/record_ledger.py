@@ -1,12 +1,13 @@
 """The counts and the unsent journal entries of an execution; `engine/accounting` fills them."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import orjson
 
 from molecule.definition.process.model import RecordFlow
 from molecule.model.records.journal import JournalWriter
+from molecule.model.records.tally import REWRITTEN, RUNNING
 
 
 class RecordLedger:
@@ -44,9 +45,19 @@ class RecordLedger:
         lines = [[list(steps[path].facts), counts[path]] for path in steps if path in counts]
         return [[self.flow.trigger, self.inputs, self.mode, self.is_interrupted], *lines]
 
-    def tally(self) -> bytes:
-        """Return the encoded tally, or nothing if it would be incomplete."""
-        return orjson.dumps(self.encode()) if self.mode else b""
+    def tally(self, counted: Mapping[str, int] | None, *, is_running: bool = False) -> bytes:
+        """Return the encoded tally, or nothing if it would be incomplete.
+
+        `counted` has the writes that earlier executions have counted. Any further records that
+        this one has found written are delivered records that no balance has yet.
+        """
+        if not self.mode:
+            return b""
+        start, *lines = self.encode()
+        start[-1] |= RUNNING * is_running
+        if counted is not None:
+            lines = [[facts, _credited(raw, counted.get(facts[0], 0))] for facts, raw in lines]
+        return orjson.dumps([start, *lines])
 
     def restore(self, encoded: list[Any] | None) -> None:
         """Continue the tally of a checkpoint."""
@@ -63,3 +74,10 @@ class RecordLedger:
         for facts, counts in encoded[1:]:
             for name, number in counts.items():
                 self.count(facts[0], name, number)
+
+
+def _credited(counts: dict[str, int], counted: int) -> dict[str, int]:
+    if (uncounted := counts.get(REWRITTEN, 0) - counted) <= 0:
+        return counts
+    accepted, skipped = counts.get("accepted", 0) + uncounted, counts["skipped"] - uncounted
+    return counts | {"accepted": accepted, "skipped": skipped, REWRITTEN: counted}

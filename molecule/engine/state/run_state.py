@@ -119,6 +119,10 @@ class ExecutionFacts:
     """Whether the cluster can store dead letters in batches."""
     keeps_journal: bool = False
     """Whether the cluster stores the record journal of a process that tracks business keys."""
+    marks_running: bool = False
+    """Whether all nodes understand `tally.RUNNING`."""
+    counted_writes: dict[str, int] | None = None
+    """For a retry, the writes of each step that earlier executions have counted, if known."""
 
     def may_have_sent_since(self, restored_at_ms: int) -> bool:
         """Return True if a later restore may have lost the record of a request that was sent."""

@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.model.records import tally
 from molecule.model.records.balance import COUNT_NAMES, Counts, balance_of
+from molecule.model.runtime.execution_states import TERMINAL
 
 DAY_MS: Final = 86_400_000
 DAYS_KEPT: Final = 400
@@ -72,10 +73,12 @@ class Sheet:
 
 @lru_cache(maxsize=256)
 def lines_of(packed_tally: bytes, state: str, *, is_repeat: bool) -> Lines:
-    """Return the total and the lines of one execution, which is `uncounted` without a tally."""
+    """Return the total and lines of one execution, which is `uncounted` without a final tally."""
     try:
         balance = balance_of(tally.unpack(packed_tally), state)
         lines = {TOTAL: _figures(balance.totals, None, is_repeat=is_repeat)}
+        if state in TERMINAL and tally.is_running(packed_tally):
+            lines[TOTAL]["uncounted"] = 1
         for line in balance.lines:
             account = Account(line.role, str(line.step), str(line.system), line.in_totals)
             lines[account] = _figures(line.counts, line.confirmed, is_repeat=is_repeat)

@@ -24,6 +24,8 @@ from molecule.model.records.id_lists import IdList, descends, differences, numbe
 RULES: Final = 9
 """The first rules version in which the cluster stores journals and balances."""
 DIGEST_BYTES: Final = 8
+ALL_RECORDS: Final = "all records"
+"""The `system` of keys that come from the only list through which records enter the execution."""
 _ERASED: Final = bytes(DIGEST_BYTES)
 _VERSION: Final = 1
 _LENGTH_BYTES: Final = 4
@@ -35,7 +37,7 @@ class Kind(StrEnum):
     """The meaning of an entry for its documents."""
 
     KEYS = "keys"
-    """`detail` is the name of the business key."""
+    """`detail` is the name of the business key. `link` may name the `field` that holds it."""
     INPUT = "input"
     """They started the execution. `detail` names their file or message."""
     REDRIVEN = "redriven"
@@ -73,6 +75,10 @@ class Mark(IntFlag):
     TARGET = 16
     COMBINES = 32
     """The ids of the step's output may all descend from its first input."""
+    REMOVED = 64
+    """The keys belong to records that `diff` has found missing."""
+    PIECES = 128
+    """The documents were split from combined ones. Their keys, if any, are no new records."""
 
 
 @dataclass(slots=True)
@@ -115,6 +121,11 @@ def key_digests(name: str, values: Iterable[str]) -> bytes:
 def key_digest(name: str, value: str) -> bytes:
     """Return the digest that stands for a business key in journals."""
     return key_digests(name, (value,))
+
+
+def all_records_marker(name: str) -> bytes:
+    """Return the bytes by which a query recognises a part with `ALL_RECORDS` for a business key."""
+    return orjson.dumps([ALL_RECORDS, name])[1:-1]
 
 
 class JournalWriter:

@@ -7,6 +7,7 @@ from typing import Final
 from molecule.model.records.id_lists import descends, number_below
 from molecule.model.records.journal import Entry, Kind, Mark, entries
 from molecule.model.records.outcomes import ERRORS, Event, Journey, Origin
+from molecule.model.records.pieces import Pieces
 
 UNREAD: Final = "unread"
 """The id segment between a file and the records of it that could not be parsed."""
@@ -29,6 +30,11 @@ def journeys(
         if entry.heading.kind != Kind.KEYS:
             for follower in followers:
                 follower.apply(at, is_resumed=execution not in started)
+        elif entry.heading.marks & Mark.PIECES:
+            for follower in followers:
+                follower.add_pieces(at, digest)
+            entry.release()
+            continue
         names = entry.with_key(digest)
         earlier = [one for one in followers if one.may_continue_in(entry)] if names else []
         for name in names if earlier else names[:limit]:
@@ -39,7 +45,7 @@ def journeys(
             )
             if not is_known and (limit is None or len(followers) < limit):
                 journey = Journey(name, _origin(journal, at, carrier), execution)
-                followers.append(_Follower(journal, journey, carrier))
+                followers.append(_Follower(journal, journey, carrier, entry.heading.detail))
         entry.release()
     return [follower.journey for follower in followers]
 
@@ -59,9 +65,13 @@ class _Carrier:
 class _Follower:
     """Builds the journey of one record."""
 
-    def __init__(self, journal: _Journal, journey: Journey, carrier: _Carrier) -> None:
+    def __init__(
+        self, journal: _Journal, journey: Journey, carrier: _Carrier, key_name: str
+    ) -> None:
         self._journal, self.journey, self._carriers = journal, journey, [carrier]
-        self._name = carrier.name
+        self._name, self._key_name = carrier.name, key_name
+        self._pieces: dict[tuple[_Carrier, str], Pieces] = {}
+        """The pieces of each combined carrier, by the step that has split it."""
         self._latest: dict[tuple[Kind, str], Event] = {}
         self._diverted: dict[str, set[str]] = {}
         self._own_groups: dict[frozenset[str], list[tuple[int, Sequence[int]]]] = {}
@@ -94,6 +104,20 @@ class _Follower:
         self._name = carrier.name
         self._enter(execution)
         return True
+
+    def add_pieces(self, at: int, digest: bytes) -> None:
+        execution, entry = self._journal[at]
+        for carrier in self._carriers:
+            is_split = carrier.combined_at and carrier.via <= set(entry.heading.via)
+            if is_split and (indexes := entry.related(carrier.name)):
+                name = carrier, entry.heading.step
+                if name not in self._pieces or self._pieces[name].execution != execution:
+                    self._pieces[name] = Pieces(execution, self._rank(carrier), self._size(carrier))
+                self._pieces[name].add(entry, indexes, self._key_name, digest)
+
+    def _pieces_before(self, carrier: _Carrier, entry: Entry) -> Pieces | None:
+        steps = entry.heading.via if self._pieces else ()
+        return next(filter(None, (self._pieces.get((carrier, step)) for step in steps)), None)
 
     def apply(self, at: int, *, is_resumed: bool) -> None:
         execution, entry = self._journal[at]
@@ -137,6 +161,9 @@ class _Follower:
             return False
         if (passed - carrier.via) & self._ended_at:
             return False
+        if pieces := self._pieces_before(carrier, entry):
+            own = pieces.own()
+            return own is None or any(descends(name, one) for one in own)
         is_member = heading.marks & Mark.BY_POSITION and name != carrier.name
         if is_member and carrier.combined_at is not None:
             return number_below(carrier.name, name) == self._rank(carrier)
@@ -153,6 +180,16 @@ class _Follower:
                 if entry.related(carrier.name):
                     break
         return rank
+
+    def _size(self, carrier: _Carrier) -> int:
+        """Return the number of records in a combined document."""
+        execution, own = self._journal[(carrier.combined_at or (0, 0))[0]]
+        counts = {
+            entry.ids[0]: list(entry.into).count(carrier.name)
+            for name, entry in self._journal
+            if (name, entry.heading.step) == (execution, own.heading.step) and entry.into
+        }
+        return sum(counts.values())
 
     def _record(self, at: int, carrier: _Carrier, indexes: Sequence[int]) -> None:
         (execution, entry), events = self._journal[at], self.journey.events
@@ -206,6 +243,8 @@ class _Follower:
                 is_shared,
                 is_piece,
             )
+            if pieces := self._pieces_before(carrier, entry):
+                last.is_certain = pieces.members == 1 or pieces.own() is not None
             events.append(last)
             self._latest[kind, heading.step] = last
         last.count += len(indexes) - len(set(last.documents).intersection(names))
@@ -245,6 +284,8 @@ class _Follower:
 def _origin(journal: _Journal, stop: int, carrier: _Carrier) -> Origin:
     """Return the innermost source of a document that the entry at `stop` introduces."""
     origin, name = Origin(journal[stop][0]), carrier.name
+    if (heading := journal[stop][1].heading).marks & Mark.REMOVED:
+        return Origin(origin.execution, heading.step, heading.system, at_ms=heading.at_ms)
     file_id = ""
     unread: list[int] = []
     for execution, entry in journal[:stop]:

@@ -63,6 +63,8 @@ class Event:
     unresolved: set[str] = field(default_factory=set)
     """For an error, the documents that no retry or redrive has taken up again."""
     count: int = 0
+    is_certain: bool = True
+    """False if the documents may belong to other records of the same group."""
 
 
 @dataclass(slots=True)
@@ -83,8 +85,9 @@ class Journey:
         writes = [
             one for one in events if one.kind in (Kind.DELIVERED, Kind.UNCONFIRMED, Kind.UNDONE)
         ]
-        if any(_is_rejection(event, writes) for event in events):
-            return Outcome.REJECTED
+        if rejections := [event for event in events if _is_rejection(event, writes)]:
+            is_certain = any(event.is_certain for event in rejections)
+            return Outcome.REJECTED if is_certain else Outcome.UNCONFIRMED
         if writes and writes[-1].kind is Kind.UNDONE:
             return Outcome.UNDONE
         if Kind.UNCONFIRMED in {event.step: event.kind for event in writes}.values():

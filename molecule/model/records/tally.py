@@ -4,14 +4,23 @@ An encoded tally is a JSON array of its `Start` and of each step's `StepFacts` a
 """
 
 import zlib
+from collections import Counter
+from collections.abc import Iterable
 from enum import StrEnum
 from functools import lru_cache
 from typing import Final, NamedTuple
+
+import orjson
 
 FIELD: Final = "tally"
 """The top-level field that holds the tally in a checkpoint and, packed, in a history row."""
 RULES: Final = 9
 """The first rules version that stores tallies and daily balances."""
+RUNNING: Final = 2
+"""Added to `is_interrupted` in a checkpoint after which the attempt continues."""
+RUNNING_RULES: Final = 10
+REWRITTEN: Final = "rewritten"
+"""The count of `skipped` records that an earlier execution has written and counted."""
 
 _WINDOW_BITS: Final = -11
 _DICTIONARY: Final = (
@@ -72,3 +81,18 @@ def pack(tally: bytes) -> bytes:
 def unpack(packed: bytes) -> bytes:
     """Return the encoded tally. Raises `zlib.error`."""
     return zlib.decompressobj(_WINDOW_BITS, _DICTIONARY).decompress(packed, _UNPACKED_BYTES_MAX)
+
+
+def is_running(packed: bytes) -> bool:
+    """Return whether the attempt went on after it had reported this tally."""
+    return bool(Start(*orjson.loads(unpack(packed))[0]).is_interrupted & RUNNING)
+
+
+def counted_writes(tallies: Iterable[bytes]) -> Counter[str]:
+    """Return the number of records for which packed tallies have a receipt, by step."""
+    counted: Counter[str] = Counter()
+    for packed in filter(None, tallies):
+        for facts, counts in orjson.loads(unpack(packed))[1:]:
+            raw = Counter[str](counts)
+            counted[facts[0]] += raw["accepted"] + raw["skipped"] - raw[REWRITTEN]
+    return +counted

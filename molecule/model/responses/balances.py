@@ -12,7 +12,7 @@ class BalanceCounts(TypedDict):
     """Numbers of records, and of the `executions` that they belong to.
 
     In a total, `read + redriven + split + repeated` equals the sum of the counts after them.
-    `uncounted` executions have reported no counts.
+    `uncounted` executions have reported no counts, or were stopped before their final report.
     """
 
     executions: Metadata[int]

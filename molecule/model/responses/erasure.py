@@ -45,12 +45,14 @@ class ErasureReport(TypedDict):
     `erasure`: The id of the recorded erasure; empty for a plan.
     `complete`: Whether the search has no gap and nothing that it found remains, except on request.
     False for a plan.
+    `searching`: Whether the search needs more time. The same request then continues it.
     """
 
     environment: Metadata[str]
     erasure: Metadata[str]
     plan: Metadata[bool]
     complete: Metadata[bool]
+    searching: NotRequired[Metadata[bool]]
     summary: BusinessKey[str]
     erased: BusinessKey[list[ErasureGroup]]
     kept: BusinessKey[list[ErasureGroup]]

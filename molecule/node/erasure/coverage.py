@@ -5,24 +5,23 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
-from molecule.model.naming.ids import ExecutionId
 from molecule.model.records import journal
 from molecule.model.responses.erasure import UnsearchedData
-from molecule.node.erasure.content import record_ids
 from molecule.node.erasure.lineage import upgraded_at_ms
+from molecule.node.erasure.scan_progress import ScanProgress
 from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject
+from molecule.storage.erasure_queries import END_OF_TIME_MS
 
 SCAN_S: Final = 20.0
 """The time that one request spends on reading executions which no index covers."""
-_SCANNED_MAX: Final = 500_000
-"""The most executions of one process that a request scans, because a query cannot be paused."""
+_ROWS_AT_ONCE: Final = 20_000
+"""The executions that one query scans, because a query cannot be paused."""
 UNTRACKED: Final = "untracked_executions"
 BINARY: Final = "binary_content"
 _GAPS: Final = {
     UNTRACKED: (
-        "these executions do not track the key for each record, and are too many to read in one "
-        "request; purge old ones, or add --exclude {location} if they hold no personal data"
+        "the search has not reached these executions yet; repeat the request to continue it"
     ),
     BINARY: (
         "these executions hold files that are not text, such as archives or workbooks; add "
@@ -30,7 +29,7 @@ _GAPS: Final = {
     ),
 }
 _OUT_OF_SCOPE: Final = {
-    "other_peoples_executions": "executions that track this key, but only with other values",
+    "other_peoples_executions": "executions whose records all have other values of this key",
     "derived_values": "totals, digests and copies that have neither the key nor a tracked record",
     "worker_memory": "values of cache.put; a worker drops them before its next durable execution",
     "logs": "node logs, traces, alerts and audit records",
@@ -44,51 +43,61 @@ _WITHOUT_KEY: Final = {"shared_data": "all data outside these executions, becaus
 class Coverage:
     """The extent of one search. `scan_s` is None for a search that no caller waits for."""
 
-    def __init__(self, sources: Sources, subject: Subject, scan_s: float | None) -> None:
+    def __init__(
+        self, sources: Sources, subject: Subject, scan_s: float | None, progress: ScanProgress
+    ) -> None:
         self._sources, self._subject, self._scan_s = sources, subject, scan_s
-        self.gaps: Counter[tuple[str, str]] = Counter()
-        """The number of executions that were not searched, by cause and process."""
+        self.progress = progress
+        self.is_searching = False
+        """Whether the time ran out, so that a further request must continue."""
+        self._unread: dict[str, int] = {}
 
     async def unindexed(self, unfinished: Iterable[str]) -> AsyncIterator[str]:
-        """Yield the executions that may have the person without an index showing it."""
-        subject, state, queries = self._subject, self._sources.state(), self._sources.store.erasure
-        until_s = None if self._scan_s is None else time.monotonic() + self._scan_s
-
-        def is_late() -> bool:
-            return until_s is not None and time.monotonic() >= until_s
-
-        for name in await queries.that_may_contain(unfinished, subject.key_value):
-            live = state.executions.get(ExecutionId(name))
-            if live and is_late():
-                self.gaps[UNTRACKED, live.process] += 1
-            else:
+        """Yield the next executions that may have the person without an index showing it."""
+        started_s, queries = time.monotonic(), self._sources.store.erasure
+        async for name in self._remaining(unfinished):
+            if name:
                 yield name
-        # Earlier rules took the key from the first document only.
-        is_journaled = state.rules_version >= journal.RULES
-        since_ms = (upgraded_at_ms(state, journal.RULES) or 0) if is_journaled else 2**62
-        scope = (subject.environment, subject.key_name, since_ms)
-        for process, count in await queries.count_untracked(*scope):
-            is_too_many = until_s is not None and count > _SCANNED_MAX
-            if process in subject.exclude or is_too_many or is_late():
-                self.gaps[UNTRACKED, process] += count
-                continue
-            for name in await queries.untracked_with(*scope, process, subject.key_value):
-                if is_late():
-                    self.gaps[UNTRACKED, process] += 1
-                elif not await self._is_indexed(name):
-                    yield name
+            if self._scan_s is not None and time.monotonic() >= started_s + self._scan_s:
+                self.is_searching = self.progress.is_continued = True
+                counts = await queries.count_since(self._subject.environment, self.progress.from_ms)
+                self._unread = {row[0]: row[1] for row in counts}
+                return
+        self.progress.read_unfinished.clear()  # They may read more before the next search.
 
-    async def _is_indexed(self, execution: str) -> bool:
-        """Return whether an execution tracks the key for the rows that its steps have read."""
-        async for row in self._sources.store.records.parts_of(execution):
-            if row.key_bytes and record_ids.has_keys(row.content, self._subject.key_name):
-                return True
-        return False
+    async def _remaining(self, unfinished: Iterable[str]) -> AsyncIterator[str]:
+        """Yield each execution that is still to be read, and an empty string between queries."""
+        subject, state, queries = self._subject, self._sources.state(), self._sources.store.erasure
+        progress = self.progress
+        for name in await queries.that_may_contain(unfinished, subject.key_value):
+            if name not in progress.read_unfinished:
+                progress.read_unfinished.add(name)
+                yield name
+        is_journaled = state.rules_version >= journal.RULES
+        since_ms = (upgraded_at_ms(state, journal.RULES) or 0) if is_journaled else END_OF_TIME_MS
+        key = (subject.environment, subject.key_name, subject.key_value)
+        while True:
+            period = await queries.period_from(progress.from_ms, _ROWS_AT_ONCE)
+            for name, process in await queries.unindexed_with(*key, period, journaled_ms=since_ms):
+                if name in progress.read:
+                    continue
+                progress.read.add(name)
+                if process in subject.exclude:
+                    progress.excluded[process] += 1
+                else:
+                    yield name
+            if period.stop == END_OF_TIME_MS:
+                return
+            progress.from_ms, progress.read = period.stop, set()
+            yield ""
 
     def not_searched(self) -> list[UnsearchedData]:
         """Return the gaps of this search, followed by the places that no search covers."""
+        gaps = Counter((BINARY, process) for process in self.progress.binary.values())
+        for process, count in (*self.progress.excluded.items(), *self._unread.items()):
+            gaps[UNTRACKED, process] += count
         listed = []
-        for (kind, process), count in sorted(self.gaps.items()):
+        for (kind, process), count in sorted(gaps.items()):
             is_gap = process not in self._subject.exclude
             text = _GAPS[kind].format(location=process) if is_gap else "excluded by the request"
             listed.append(

@@ -13,7 +13,7 @@ from molecule.model.naming.ids import LetterId
 from molecule.model.records.journeys import UNREAD
 from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER
 from molecule.node.erasure.content import positions
-from molecule.node.erasure.content.record_ids import RecordIds, lineage
+from molecule.node.erasure.content.record_ids import RecordIds
 from molecule.node.erasure.content.removal import Fetch, Removal, is_documents
 from molecule.node.erasure.execution_payloads import wire_reference
 from molecule.node.erasure.findings import (
@@ -92,7 +92,7 @@ class DeadLetterSearch:
         if (match := await self._match_edit(row)) is Match.OWN:
             yield self._whole(row, match)
             return
-        has_id = row.document in ids.combined or not ids.own.isdisjoint(lineage(row.document))
+        has_id = row.document in ids.combined or not ids.own.isdisjoint(ids.ancestry(row.document))
         is_plain = row.inline is not None and '"$bytes"' not in text and match is Match.NONE
         if is_plain and not has_id and not subject.is_mentioned(text, *labels):
             return
@@ -115,6 +115,7 @@ class DeadLetterSearch:
         if match is Match.NONE and (removal.has_mention or removal.is_inseparable):
             match = Match.OWN if row.process in subject.include else Match.MENTION
         is_ruled_out = not subject.is_distinctive and (removal.has_others or ids.is_indexed)
+        is_ruled_out &= not (ids.key_fields and removal.has_mention)
         if match is not Match.NONE and (has_id or UNREAD in row.document or not is_ruled_out):
             yield self._whole(row, match)
 

@@ -21,6 +21,8 @@ _READ_ON_DEMAND: Final = (Kind.EXECUTION, Kind.DEAD_LETTER)
 _SLOTS: Final = ("input", "result", "signal/", "sample/")
 _PART_SLOTS: Final = ("sample/",)
 """Checkpoints, and the input and result of a part, are left out because they can hold secrets."""
+FIRST_PAGE: Final = "/"
+"""A cursor that is not empty, and sorts before every record."""
 _PAGE_BYTES: Final = 4 * 1024 * 1024
 
 

@@ -37,7 +37,7 @@ class ForwardedItems:
         """Follow all effects of one of the person's executions, unless it tracks their key."""
         keys = {ANY_EFFECT}
         async for row in self._store.records.parts_of(name):
-            if record_ids.has_keys(row.content, self._subject.key_name):
+            if record_ids.of_other_people([row.content], self._subject.key_name).is_indexed:
                 return
             links = (entry.heading.link for entry in journal.entries(row.content))
             keys.update(link.get("effect_key", ANY_EFFECT) for link in links if link)

@@ -11,14 +11,15 @@ from molecule.model.errors import InvalidInput, MoleculeError, OutcomeUnknown
 from molecule.model.naming import part_ids
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA, SubjectArguments
 from molecule.model.operations.executions import CANCEL_EXECUTION
-from molecule.model.responses.erasure import ErasureReport
+from molecule.model.responses.erasure import ErasureReport, ExportPage
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.record_store import RecordStore
 from molecule.node.erasure import coverage, pinned_uploads
 from molecule.node.erasure.eraser import Eraser, Result, is_due
-from molecule.node.erasure.export import Exporter
+from molecule.node.erasure.export import FIRST_PAGE, Exporter
 from molecule.node.erasure.findings import NOT_OWNED, Finding, Kind, Obstacle, count_text, groups
 from molecule.node.erasure.records import ERASURES, IDS_MAX, Erasure
+from molecule.node.erasure.scan_progress import RecentScans
 from molecule.node.erasure.search import Search
 from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject, key_digest
@@ -42,6 +43,7 @@ class ErasureHandlers:
     ) -> None:
         self._sources, self._records, self._eraser = sources, records, eraser
         self._config, self._now_ms = config, now_ms
+        self._scans = RecentScans()
 
     @handles_action(ERASE)
     async def _erase(self, call: _Call) -> View:
@@ -63,6 +65,11 @@ class ErasureHandlers:
                 raise OutcomeUnknown(
                     f"the erasure was interrupted; repeat it to finish ({error.message})"
                 ) from error
+        is_searching = search.coverage.is_searching
+        if is_plan or is_searching:
+            self._scans.put(search.subject, search.coverage.progress)
+        else:
+            self._scans.forget(search.subject)
         kept = [*result.kept, *unknown]
         not_searched = search.coverage.not_searched()
         if gaps := sorted({each["location"] for each in not_searched if each["gap"]}):
@@ -76,7 +83,8 @@ class ErasureHandlers:
             environment=call.name,
             erasure=name,
             plan=is_plan,
-            complete=is_gone and not (is_plan or gaps),
+            complete=is_gone and not (is_plan or gaps or is_searching),
+            searching=is_searching,
             summary="; ".join([erased_text, *notes]),
             erased=groups(result.erased),
             kept=groups(kept),
@@ -88,9 +96,13 @@ class ErasureHandlers:
         policy.require(call.actor, READ_PAYLOADS, Resource(call.name))
         search = self._new_search(call)
         findings = await search.run()
+        self._scans.put(search.subject, search.coverage.progress)
+        cursor = call.arguments.get("cursor", "")
+        if search.coverage.is_searching:
+            return ExportPage(items=[], omitted=[], next=cursor or FIRST_PAGE)
         findings += self._unknown(search, findings)
         exporter = Exporter(self._sources, call.read)
-        return await exporter.page(search, findings, call.arguments.get("cursor", ""))
+        return await exporter.page(search, findings, cursor)
 
     def _new_search(self, call: _Call) -> Search:
         """Return a search that also covers what earlier erasures of the same key had to keep."""
@@ -102,7 +114,9 @@ class ErasureHandlers:
             raise InvalidInput("give a business key (key_name and key_value), executions, or both")
         include, exclude = tuple(arguments.get("include", ())), tuple(arguments.get("exclude", ()))
         subject = Subject(call.name, name, value, executions, include, exclude)
-        search = Search(self._sources, subject, scan_s=coverage.SCAN_S)
+        search = Search(
+            self._sources, subject, scan_s=coverage.SCAN_S, progress=self._scans.get(subject)
+        )
         digest = key_digest(call.name, name, value)
         for earlier in self._records.all(ERASURES).values():
             if earlier.key_digest == digest:

@@ -18,6 +18,7 @@ from molecule.node.erasure.execution_payloads import INPUT
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
 from molecule.node.erasure.forwarded_items import ForwardedItems
 from molecule.node.erasure.lineage import Lineage, Member
+from molecule.node.erasure.scan_progress import ScanProgress
 from molecule.node.erasure.shared_data import paced
 from molecule.node.erasure.shared_executions import Family, SharedExecutions
 from molecule.node.erasure.sources import Sources
@@ -30,7 +31,14 @@ EXECUTIONS_MAX: Final = 20_000
 class Search:
     """The search for one subject. It remembers executions, whose links an erasure may remove."""
 
-    def __init__(self, sources: Sources, subject: Subject, *, scan_s: float | None = None) -> None:
+    def __init__(
+        self,
+        sources: Sources,
+        subject: Subject,
+        *,
+        scan_s: float | None = None,
+        progress: ScanProgress | None = None,
+    ) -> None:
         self.subject = subject
         self._requested = {part_ids.parent_of(name) or name for name in subject.executions}
         self.known = set(self._requested)
@@ -39,7 +47,7 @@ class Search:
         """The ids of the executions that have or had the person's records among other data."""
         self.related: set[str] = set()
         """The ids of other executions that handled the person's data."""
-        self.coverage = coverage.Coverage(sources, subject, scan_s)
+        self.coverage = coverage.Coverage(sources, subject, scan_s, progress or ScanProgress())
         self.index = 0
         """The log index that the last run reflects."""
         self._sources, self._queries = sources, sources.store.erasure
@@ -56,7 +64,7 @@ class Search:
         """The executions that were dispatched with one of the person's records."""
         self._consumers: set[str] = set()
         """The executions whose whole input is the person's queue items or collected documents."""
-        self._searched_again: set[str] = set()
+        self._searched_again = set(self.coverage.progress.matches)
         self._examined: set[str] = set()
 
     async def run(self) -> list[Finding]:
@@ -94,6 +102,7 @@ class Search:
             findings += [each async for each in design_data.search(self._sources, self.subject)]
         if is_first:
             self._note_binary_content()
+        self.coverage.progress.matches = self._searched_again | self.known | self.shared
         return findings
 
     async def _scan_unfinished(self) -> list[str]:
@@ -233,7 +242,7 @@ class Search:
                 rewrite = family.rewrites[name]
                 has_binary = any(each.has_binary for each in rewrite.removals.values())
                 if has_binary and not rewrite.ids.is_indexed:
-                    self.coverage.gaps[coverage.BINARY, family.members[name].process] += 1
+                    self.coverage.progress.binary[name] = family.members[name].process
 
     async def _members(self) -> list[Member]:
         """Return the known executions with their origins and successors, which become known."""

@@ -78,13 +78,15 @@ class SharedExecutions:
             parts = [(row.execution, row.content) for row in await records.committed(rows)]
             ids = await asyncio.to_thread(record_ids.by_execution, parts, subject.digest)
         family = Family(members, ids, rows)
-        is_indexed = any(record_ids.has_keys(row.content, subject.key_name) for row in rows)
+        contents = (row.content for row in rows if row.key_bytes)
+        others = record_ids.of_other_people(contents, subject.key_name)
         names = {*ids, *await queries.that_may_contain(members, subject.key_value)}
         for member in (
             each for each in members.values() if each.id in names or each.id == each.origin
         ):
-            own = ids.get(member.id, RecordIds(is_indexed=is_indexed))
-            if member.id in keyed and not (is_indexed or member.begins_at):
+            own = ids.get(member.id, replace(others, inputs=set()))
+            own.key_fields, own.lists_removals = others.key_fields, others.lists_removals
+            if member.id in keyed and not (others.is_indexed or member.begins_at):
                 own.inputs.add(FIRST_DOCUMENT)
             for name in (member.id, *await queries.parts(member.id)):
                 family.rewrites[name] = await self._payloads(name, member.process, own)

@@ -3,7 +3,7 @@
 import enum
 import hashlib
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
@@ -77,6 +77,16 @@ class Subject:
         if not (self.key_value and isinstance(record, dict | list)):
             return False
         return self.key_value in map(_text, record.values() if isinstance(record, dict) else record)
+
+    def is_in_fields(self, value: Any, names: Collection[str]) -> bool:
+        """Return whether a field with one of these names has the value, at any depth."""
+        if not (names and self.key_value):
+            return False
+        if isinstance(value, dict):
+            if any(_text(value.get(name)) == self.key_value for name in names):
+                return True
+            value = list(value.values())
+        return isinstance(value, list) and any(self.is_in_fields(item, names) for item in value)
 
     def owners(self, value: Any) -> set[str]:
         """Return the values of the outermost key fields, and "" for a list item that lacks one."""

@@ -44,6 +44,15 @@ class PayloadRows(Protocol):
         """
         ...
 
+    async def counted_writes(self, origin: str) -> Mapping[str, int] | None:
+        """Return the writes by step that the finished executions with an origin have counted."""
+        ...
+
+
+def is_retry(execution: Execution) -> bool:
+    """Return whether an execution takes over the whole input of an earlier one."""
+    return execution.origin not in ("", execution.id) and not execution.begins_at
+
 
 def required_payloads(execution: Execution) -> list[PayloadName]:
     """Return the keys of the stored payloads that a worker needs to run `execution`."""
@@ -66,7 +75,10 @@ def upcoming_inputs(state: ClusterState, execution: Execution) -> Iterator[Paylo
 
 
 def run_message(
-    state: ClusterState, rows: Mapping[PayloadName, PayloadRow], execution: Execution
+    state: ClusterState,
+    rows: Mapping[PayloadName, PayloadRow],
+    execution: Execution,
+    counted_writes: Mapping[str, int] | None = None,
 ) -> w.RunExecution:
     """Return the message with which a worker starts or resumes `execution`.
 
@@ -105,6 +117,8 @@ def run_message(
         rules=state.rules_version,
         waits_for_targets=not _has_waiting_caller(state, execution),
         protected=standby_protection.is_protected(state),
+        counted_writes=counted_writes,
+        has_counted_writes=counted_writes is not None,
     )
     if execution.origin and (whole := child_executions.parent_or_self(state, execution).progress):
         run.skipped.extend(whole.skipped)

@@ -524,6 +524,8 @@ class LeaderService:
             ]
             upcoming = assignment_messages.upcoming_inputs(state, batch[0][1]) if batch else ()
             payloads, read = await self._rows.payloads(names, upcoming=upcoming), set(names)
+            retries = [one for _, one in batch if assignment_messages.is_retry(one)]
+            counted = {one.id: await self._rows.counted_writes(one.origin) for one in retries}
             for delivery, _ in batch:
                 # The execution may have been unassigned or moved while its rows were read.
                 execution = decisions.deliverable(state, delivery)
@@ -539,7 +541,9 @@ class LeaderService:
                     # read too.
                     self._queue_deliveries([delivery])
                     continue
-                run = assignment_messages.run_message(state, payloads, execution)
+                run = assignment_messages.run_message(
+                    state, payloads, execution, counted.get(execution.id)
+                )
                 core.record_delivery(session.node, delivery, now_us=boottime_us())
                 session.send(p.ToAgent(run=run))
 

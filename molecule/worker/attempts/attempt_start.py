@@ -13,7 +13,7 @@ from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
-from molecule.model.records import journal
+from molecule.model.records import journal, tally
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
@@ -55,6 +55,8 @@ def execution_facts(
         has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
         keeps_failures=keeps_failures,
         keeps_journal=order.rules >= journal.RULES,
+        marks_running=order.rules >= tally.RUNNING_RULES,
+        counted_writes=dict(order.counted_writes) if order.has_counted_writes else None,
         # Both need the same rules version.
         keeps_resume_point=keeps_failures and order.batches and parent is None,
     )

@@ -12,6 +12,7 @@ from tests.components.builders import performed
 from tests.connectors.sql import test_sql_batches
 from tests.connectors.sql.test_sql_bulk_statements import only
 from tests.connectors.sql_steps import opened, refused, step
+from tests.fakes import records
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -49,7 +50,7 @@ def write(request, target, monkeypatch):
                     receipts.append(reply.receipt)
         if None in receipts:
             return None
-        return Receipt(*map(sum, zip(*map(astuple, receipts), strict=True)))
+        return Receipt(*map(sum, zip(*(astuple(one)[:4] for one in receipts), strict=True)))
 
     monkeypatch.setattr(request_accounting, "_count_receipt", record)
     return run
@@ -165,3 +166,26 @@ async def test_duplicates_that_the_table_ignores_are_skipped(target, write):
     await target.run("DROP TABLE t")
     await target.run("CREATE TABLE t (id integer UNIQUE ON CONFLICT IGNORE, n integer)")
     assert await write(INSERT, rows([*range(15), *range(5)])) == Receipt(20, 15, 5)
+
+
+@pytest.mark.parametrize("deletes", [False, True])
+async def test_a_trace_shows_the_rows_that_a_statement_has_changed(target, monkeypatch, deletes):
+    before = [n for n in range(40) if n % 3]
+    await target.load(INSERT, rows(before)).outcome()
+    update = EXECUTE % "UPDATE t SET n = :n WHERE id = :id" + ", exactly_once: true"
+    config = "type: sql.delete, table: t, match: id" if deletes else update
+    run, given = records.observe(monkeypatch), rows(range(40), 2)
+    given[7]["n"] = -1
+    await target.load(
+        f"{config}, when: id != 5, on_error: dead_letter",
+        given,
+        head="options: {track: {row: id}}\n",
+        limits=Limits(batch_rows=17),
+    ).outcome()
+    changed = set(before) - {row[0] for row in await target.run("SELECT id FROM t WHERE n = 1")}
+    expected = {n: "delivered" if n in changed else "filtered" for n in range(40)}
+    expected |= {5: "unwritten"} if deletes else {5: "unwritten", 7: "rejected"}
+    vague = "unconfirmed" if deletes and "postgres" not in target.settings else ""
+    traced = zip(expected, records.outcomes(expected, run), strict=True)
+    assert [n for n, outcome in traced if outcome not in (expected[n], vague)] == []
+    assert records.totals(run)["delivered"] == len(changed)

@@ -42,6 +42,9 @@ class Rows:
         """Return the payload row of a slot, or None."""
         return self.kept.get((execution, slot))
 
+    async def counted_writes(self, origin: str) -> None:
+        """Report the counts as unknown, because the simulation keeps no history."""
+
     async def payloads(
         self, names: Sequence[PayloadName], *, upcoming: Iterable[PayloadName] = ()
     ) -> Mapping[PayloadName, PayloadRow]:

@@ -58,7 +58,7 @@ function DayCard({ balance }: { balance: Day }) {
   const counts = (
     <>
       <Badge>Executions: {formatCount(executions)}</Badge>
-      {uncounted > 0 && <Badge tone="warning">Without counts: {formatCount(uncounted)}</Badge>}
+      {uncounted > 0 && <Badge tone="warning">Incomplete: {formatCount(uncounted)}</Badge>}
     </>
   );
   return (

@@ -1,8 +1,10 @@
 """Turn the row counts that a database reports into the receipt of a write."""
 
 import re
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import compress
 from typing import Final
 
 from molecule.component.contract import Receipt
@@ -25,6 +27,11 @@ class WriteCounts:
     is_known: bool = True
     already_written: int = 0
     """The records whose effect keys the database already had."""
+    uncounted_at: list[int] = field(default_factory=list)
+    """The known indexes of uncounted records, among those that needed a statement."""
+    is_new: Sequence[bool] = ()
+    """Whether each record of a batch needed a statement. Empty if all did."""
+    _sent: int = 0
 
     def add(self, sent: int, count: int) -> None:
         """Record the row count of a statement for `sent` records. It is negative if unknown."""
@@ -32,10 +39,21 @@ class WriteCounts:
             self.is_known = False
         elif count < sent:
             self.uncounted += sent - count
+            if not count:
+                self.uncounted_at += range(self._sent, self._sent + sent)
+        self._sent += sent
 
     def add_each(self, counts: list[int]) -> None:
         """Record the row counts of statements for one record each."""
-        self.add(len(counts), -1 if -1 in counts else len(counts) - counts.count(0))
+        self.is_known &= -1 not in counts
+        missed = [at for at, count in enumerate(counts) if not count] if 0 in counts else []
+        self.add_missed(len(counts), missed)
+
+    def add_missed(self, sent: int, indexes: Sequence[int]) -> None:
+        """Record which of `sent` records have affected no row."""
+        self.uncounted += len(indexes)
+        self.uncounted_at += (self._sent + index for index in indexes)
+        self._sent += sent
 
     def receipt(self, sent: int, table: Interception, *, may_skip: bool) -> Receipt | None:
         """Return the receipt for all records, including those that needed no statement.
@@ -46,7 +64,15 @@ class WriteCounts:
             return None
         is_explained = may_skip or table.ignores_duplicates
         skipped = self.uncounted if is_explained else 0
-        return Receipt(sent, sent - self.uncounted, skipped, self.already_written)
+        # Other writes may reorder their rows, or leave out repeated ones.
+        is_located = may_skip and len(self.uncounted_at) == skipped
+        indexes = tuple(self.uncounted_at) if is_located else ()
+        if self.is_new:
+            new = list(compress(range(sent), self.is_new)) if indexes else []
+            indexes = tuple(new[index] for index in indexes)
+        return Receipt(
+            sent, sent - self.uncounted, skipped, self.already_written, skipped_at=indexes
+        )
 
 
 @lru_cache(maxsize=256)

@@ -107,6 +107,7 @@ async def batch_transaction(
         if action.exactly_once:
             is_new = await effect_ledger.claim_rows(client, write.writer.connection, call)
             write.writer.counts.already_written = is_new.count(False)
+            write.writer.counts.is_new = is_new
         try:
             yield write, rows.where(is_new)
         except StepError as error:

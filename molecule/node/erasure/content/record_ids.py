@@ -1,12 +1,13 @@
 """Derive the document ids of a person's records from a record journal."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
+from molecule.component.document_lists import packed_id
 from molecule.model.records import journal
-from molecule.model.records.journal import Kind
+from molecule.model.records.journal import Kind, Mark
 from molecule.model.records.journeys import journeys
 
 
@@ -29,12 +30,31 @@ class RecordIds:
     """Whether the journal has this key for every record, so that no other record is theirs."""
     has_others: bool = False
     """Whether the journal shows other people in the input."""
+    key_fields: frozenset[str] = frozenset()
+    """The fields that may hold the key, if records can enter without the journal listing them."""
+    lists_removals: bool = False
+    """Whether the journal has the keys of the records that `diff` has found missing."""
+    change_lists: set[str] = field(default_factory=set)
+    """The parents of the changes from `diff`. They descend from one record, but are not its own."""
+
+    def ancestry(self, name: str) -> list[str]:
+        """Return an id and those of its ancestors that stand for the same record."""
+        names = list(lineage(name))
+        starts = (at + 1 for at, one in enumerate(names) if one in self.change_lists)
+        return names[max(starts, default=0) :]
 
 
-def has_keys(content: bytes, name: str) -> bool:
-    """Return whether a part of a journal has values of the business key with this name."""
-    headings = (entry.heading for entry in journal.entries(content))
-    return any(heading.kind == Kind.KEYS and heading.detail == name for heading in headings)
+def of_other_people(contents: Iterable[bytes], name: str) -> RecordIds:
+    """Return what a journal shows about the business key with this name, whatever its value."""
+    ids = RecordIds()
+    for entry in (entry for content in contents for entry in journal.entries(content)):
+        heading = entry.heading
+        if heading.kind == Kind.KEYS and heading.detail == name:
+            ids.is_indexed = True
+            if heading.system != journal.ALL_RECORDS and not heading.marks & Mark.PIECES:
+                ids.key_fields |= {name, *(heading.link or {}).values()}
+            ids.lists_removals |= bool(heading.marks & Mark.REMOVED)
+    return ids
 
 
 def lineage(name: str) -> Iterator[str]:
@@ -71,6 +91,10 @@ def by_execution(parts: Sequence[tuple[str, bytes]], digest: bytes) -> dict[str,
 
 
 def _add_entry(ids: RecordIds, entry: journal.Entry, digest: bytes) -> None:
+    if entry.heading.marks & Mark.REMOVED:
+        ids.change_lists.add(entry.parent)
+    elif entry.heading.system == "diff":
+        ids.change_lists.add(packed_id(entry.ids[0], entry.heading.step))
     if entry.heading.kind == Kind.KEYS and not entry.heading.step:
         ids.inputs.update(names := entry.with_key(digest))
         ids.has_others |= 0 < len(names) < len(entry.ids)

@@ -20,7 +20,7 @@ from molecule.model.records.id_lists import IdList
 from molecule.model.runtime import error_details
 from molecule.node.documents.payload_store import digest_of
 from molecule.node.erasure.content import file_rows, plain_text
-from molecule.node.erasure.content.record_ids import RecordIds, lineage
+from molecule.node.erasure.content.record_ids import RecordIds
 from molecule.node.erasure.subject import ERASED, Subject, is_distinctive
 
 GONE: Final = object()
@@ -42,7 +42,7 @@ class Removal:
     ) -> None:
         self._subject, self._ids, self._fetch = subject, ids, fetch
         self._is_included = is_included
-        self._containers = ids.combined.union(*(list(lineage(name))[:-1] for name in ids.own))
+        self._containers = ids.combined.union(*(ids.ancestry(name)[:-1] for name in ids.own))
         self._expected = 0
         """The most records of the person that the journal places inside the current document."""
         self.records: list[Any] = []
@@ -98,7 +98,7 @@ class Removal:
 
     def _document(self, entry: _Entry) -> Any:
         name, value, ids = entry["id"], entry["value"], self._ids
-        owners, names = self._subject.owners(value), list(lineage(name))
+        owners, names = self._subject.owners(value), ids.ancestry(name)
         has_id = not ids.own.isdisjoint(names)
         is_container = name in self._containers or not ids.combined.isdisjoint(names)
         self._expected = len(ids.own) * is_container
@@ -109,10 +109,12 @@ class Removal:
         )
         if is_own or (owners and owners == {self._subject.key_value}):
             new = self._take(value)
-        elif not owners and self._may_be_own(value):
+        elif not owners and (self._may_be_own(value) or self._may_be_removal(value)):
             new = self._mention(value)
         else:
             new = self.value(value)
+            if self._subject.is_in_fields(new, ids.key_fields):
+                new = self._mention(new)
         self.has_changed_value |= new is not value
         # Without its key, a record that may be the person's looks like any other.
         is_suspect = _has_rows(value) if name in self._containers else has_id or is_container
@@ -130,9 +132,21 @@ class Removal:
         is_possible = self._subject.is_distinctive or not self._ids.is_indexed
         return is_possible and isinstance(record, dict) and self._subject.is_field_of(record)
 
+    def _is_nested_record(self, value: dict[str, Any]) -> bool:
+        subject, names = self._subject, self._ids.key_fields
+        is_flat = subject.is_distinctive and not is_table(value)
+        return subject.is_field_of(value if is_flat else list(map(value.get, names)))
+
+    def _may_be_removal(self, value: Any) -> bool:
+        """Return whether a removal that the journal does not list has the key's value."""
+        is_unlisted = not self._ids.lists_removals and _is_change(value) and value["value"] is None
+        return is_unlisted and self._subject.is_field_of(value["before"])
+
     def _is_one_record(self, value: Any) -> bool:
         subject = self._subject
         is_flat = isinstance(value, dict) and not is_table(value)
+        if (is_flat or _is_change(value)) and subject.is_in_fields(value, self._ids.key_fields):
+            return True
         return is_flat and subject.is_distinctive and subject.is_field_of(value)
 
     def _with_value(self, entry: _Entry, value: Any) -> _Entry:
@@ -174,6 +188,8 @@ class Removal:
             return self._take(value)
         has_owner = value.get(self._subject.key_name) is not None
         self.has_others |= has_owner
+        if self._is_included and not has_owner and self._is_nested_record(value):
+            return self._take(value)  # Masking only its key would leave the other fields.
         if not has_owner:
             return self.fields(value)
         return self._mention(value) if self._subject.is_quoted(_json(value)) else value
@@ -356,6 +372,11 @@ def _json(value: Any) -> str:
     if isinstance(value, str):
         return value
     return "\n".join(plain_text.texts(payload.encode_value(value, in_order=True)))
+
+
+def _is_change(value: Any) -> bool:
+    """Return whether a value has the form in which `diff` outputs one record."""
+    return isinstance(value, dict) and value.keys() >= {"change", "key", "value", "before"}
 
 
 def _has_rows(value: Any) -> bool:

@@ -50,9 +50,9 @@ class ExecutionQueries:
         criteria = {**query, "cursor": ""} if sort else query
         search = execution_search.parse_search(criteria, page_size_max=self._page_size_max)
         search = await self.retries.resolve(replace(search, within=visibility.deployments(state)))
-        search = await journal_matches.resolve(self._store, search)
         if text := query.get("q", "").strip():
             search = replace(search, text=TextSearch(text, readable_processes(state)))
+        search = await journal_matches.resolve(state, self._store, search)
         if sort and not search.key:
             cursor = query.get("cursor", "")
             return await sorted_page(state, self._store.reports, search, sort=sort, cursor=cursor)

@@ -3,7 +3,9 @@
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.records.journal import key_digest
+from molecule.model.runtime.version_traits import TRACKS
 from molecule.node.queries.executions.search import Search
 from molecule.storage.state_store import StateStore
 
@@ -11,10 +13,21 @@ EXECUTIONS_MAX: Final = 10_000
 """The number of executions with one key, newest first, that a search of the journals considers."""
 
 
-async def resolve(store: StateStore, search: Search) -> Search:
-    """Return the search with the executions whose journals have its keys."""
-    in_journal = {}
-    for pair in search.track:
-        matches = await store.records.executions_with_key(key_digest(*pair), limit=EXECUTIONS_MAX)
-        in_journal[pair] = frozenset(execution for execution, _ in matches)
-    return replace(search, in_journal=in_journal)
+async def resolve(state: ClusterState, store: StateStore, search: Search) -> Search:
+    """Return the search with the executions whose journals have its keys or its text."""
+    if (text := search.text) is not None:
+        names = {
+            trait.removeprefix(TRACKS)
+            for (process, _), version in state.versions.items()
+            for trait in version.traits
+            if trait.startswith(TRACKS) and search.process in ("", process)
+        }
+        matches = [await _with_key(store, name, text.text) for name in names]
+        text = replace(text, in_journal=frozenset[str]().union(*matches))
+    in_journal = {pair: await _with_key(store, *pair) for pair in search.track}
+    return replace(search, in_journal=in_journal, text=text)
+
+
+async def _with_key(store: StateStore, name: str, value: str) -> frozenset[str]:
+    matches = await store.records.executions_with_key(key_digest(name, value), limit=EXECUTIONS_MAX)
+    return frozenset(execution for execution, _ in matches)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.cluster.handlers.executions.timeout_commands import TIMEOUT
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import NotFound
 from molecule.model.naming import queue_names, site_addresses
@@ -31,6 +32,10 @@ from molecule.storage.records.queries import PartName, RecordQueries
 _EVENTS_MAX: Final = 200
 _DEPTH_MAX: Final = 32
 _FAMILIES_MAX: Final = 2_000
+_INTERRUPTED: Final = (
+    "The execution was stopped while it ran, and may have written the record after its last "
+    "checkpoint. Check the target, or retry the execution."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,6 +148,8 @@ class Tracer:
             )
         if own == "unknown":
             view["notes"].append("That balance is missing, or its records had different outcomes.")
+        elif await self._was_interrupted(execution):
+            own = _unknown(view, _INTERRUPTED)
         outcomes = [own] if own else []
         for letter in event["dead_letters"]:
             if not letter["redriven_as"]:
@@ -153,6 +160,16 @@ class Tracer:
                 outcomes.append(_unknown(view, "The redrive has been purged."))
         view["outcome"] = overall(outcomes or ["unwritten"])
         return view
+
+    async def _was_interrupted(self, execution: View) -> bool:
+        """Return whether an execution was ended while it ran, without its owner's final report."""
+        is_stopped = (
+            execution["state"] == ExecutionState.CANCELLED or execution["reason"] == TIMEOUT
+        )
+        if not (is_stopped and execution["attempts"]):
+            return False
+        balance = await self._sources.balances.of_execution(execution["id"], {})
+        return bool(balance["totals"]["uncounted"])
 
     async def _later_attempts(self, execution: View) -> list[View]:
         if execution["state"] not in (ExecutionState.FAILED, ExecutionState.CANCELLED):
@@ -187,6 +204,8 @@ class Tracer:
         own: RecordOutcome = journey.outcome({journey.execution: execution["state"]}).value
         if own in ("waiting", "failed"):
             view["events"].append(state_event(execution))
+        if own == "failed" and await self._was_interrupted(execution):
+            own = _unknown(view, _INTERRUPTED)
         view["outcome"] = overall([*ends, *later, *([] if own == "delivered" and ends else [own])])
         view["notes"] = list(dict.fromkeys(view["notes"]))
         return view

@@ -199,6 +199,35 @@ async def test_executions_without_a_journal_are_read(site, monkeypatch, track):
     assert (await site.act(ERASE, **person(4), exclude=["orders"]))["complete"]
 
 
+async def test_a_search_continues_where_its_time_ran_out(site, monkeypatch):
+    for number in range(4):
+        site.node.at_ms += 10
+        await run(site, LOG, given=ROWS[:6], is_journaled=False, name=f"load-{number}")
+    monkeypatch.setattr(coverage, "SCAN_S", 0)
+    monkeypatch.setattr(coverage, "_ROWS_AT_ONCE", 1)
+    pages = [await site.act(EXPORT_DATA, **person(1))]
+    while pages[-1]["next"] and len(pages) < 20:
+        pages.append(await site.act(EXPORT_DATA, **person(1), cursor=pages[-1]["next"]))
+    assert [len(page["items"]) for page in pages] == [0] * 6 + [4]
+    for number, requests in ((1, 1), (2, 7)):
+        reports = [await site.act(ERASE, **person(number)) for _ in range(requests)]
+        states = [(report["searching"], report["complete"]) for report in reports]
+        assert states == [(True, False)] * (requests - 1) + [(False, True)]
+    text = await stored_text(site)
+    assert [row for row in ROWS[:6] if row["name"] not in text] == ROWS[1:3]
+
+
+async def test_a_record_that_another_persons_execution_has_read_is_erased(site):
+    await run(site, READ, given=[{"patient": "P-999999"}], track={"patient": "P-999999"})
+    await erase(site, 7)
+
+
+async def test_an_execution_with_only_one_list_is_not_read_for_other_people(site, monkeypatch):
+    await run(site, READ, WRITE)
+    monkeypatch.setattr(coverage, "SCAN_S", 0)
+    assert (await site.act(ERASE, **person(99)))["complete"]
+
+
 async def test_a_record_is_followed_to_its_queue_item_and_its_dispatched_execution(site):
     node, writer = site.node, JournalWriter()
     await node.deploy("sender", tracked=True)

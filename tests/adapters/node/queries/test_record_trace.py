@@ -2,12 +2,14 @@
 
 from dataclasses import replace
 
+import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.operations.executions import LIST_EXECUTIONS, TRACE_RECORDS
+from molecule.model.records import tally
 from molecule.model.records.id_lists import IdList
 from molecule.model.records.journal import Heading, JournalWriter, Kind, Mark, key_digest
 from molecule.node.access import request_guard
@@ -162,3 +164,37 @@ async def test_a_dispatched_process_is_followed_under_another_key_unless_it_is_h
     assert journey["outcome"] == "filtered"
     monkeypatch.setattr(search, "readable_processes", lambda _: frozenset({"test/orders"}))
     assert await site.outcomes("A", "B") == ["unknown"]
+
+
+async def test_a_load_is_found_by_a_key_without_its_name(site):
+    options = c.VersionOptions(traits=["tracks:row"])
+    version = c.PutVersion(
+        process="orders", version="v2", options=options, package={"inline": b"p"}
+    )
+    await site.node.commit_command(put_version=version)
+    await site.end("e1", await site.node.start("e1"), Load(WRITE).parts)
+    request_guard._CALLER.set(ADMIN)
+    for _ in ("buffered", "stored"):
+        for query in ({}, {"sort": "-accepted"}):
+            for text, expected in (("A7", ["e1"]), ("A77", [])):
+                page = await site.reads.read(LIST_EXECUTIONS, "", {"q": text, **query})
+                assert [one["id"] for one in page["items"]] == expected
+        await site.flush()
+
+
+def written(count, flags=0):
+    step = [["keep", "target", "db", "", "", 0], {"sent": count, "accepted": count}]
+    return tally.pack(orjson.dumps([["manual", 9, "records", flags], step]))
+
+
+@pytest.mark.parametrize(("flags", "outcome"), [(tally.RUNNING, "unknown"), (0, "failed")])
+async def test_a_cancelled_execution_may_have_written_more_than_it_reported(site, flags, outcome):
+    node, parts = site.node, message("A", Kind.NUMBERED)
+    await site.end("e1", await node.start("e1"), parts, "PENDING", tally=written(3, flags))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution="e1"))
+    assert await site.outcomes("A") == [outcome]
+    await site.end("e2", await node.start("e2", origin="e1"), tally=written(2))
+    for _ in ("buffered", "stored"):
+        assert await node.store.counted_writes("e1") == {"keep": 5}
+        await site.flush()
+    assert await node.store.counted_writes("purged") is None

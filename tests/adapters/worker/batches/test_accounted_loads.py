@@ -1,17 +1,16 @@
 """Balances and record journeys of loads with real files and a real database."""
 
+import asyncio
 import json
+import re
 import sqlite3
 from contextlib import closing
-from types import SimpleNamespace
 
 import pytest
 
 from molecule.config import Limits
-from molecule.engine.interpreter import Interpreter
-from molecule.engine.protocol.instructions import Commit, Finish
 from tests.fakes.load_history import LoadHistory
-from tests.fakes.records import outcomes, totals, trace
+from tests.fakes.records import observe, outcomes, totals, trace
 
 READ = "{id: read, type: file.read, connection: files, path: in.csv, %s}"
 SPLIT = "{id: rows, type: split, format: csv}"
@@ -28,27 +27,17 @@ def load(tmp_path, monkeypatch):
         "files": ("file", json.dumps({"root": str(tmp_path)})),
         "store": ("sql", json.dumps({"url": f"sqlite:///{tmp_path}/db"})),
     }
-    seen = SimpleNamespace(name="e1", finishes=[], kept=SimpleNamespace(journal=[]))
-    handle, history = Interpreter.handle, LoadHistory()
+    seen, history = observe(monkeypatch), LoadHistory()
 
-    def observed(self, event):
-        instructions = handle(self, event)
-        for item in instructions:
-            if isinstance(item, Commit | Finish):
-                seen.kept.journal += (("e1", part) for part in item.journal)
-                seen.finishes.append(item)
-        return instructions
-
-    async def run(steps, *inputs):
+    async def run(steps, *inputs, **more):
         seen.kept.journal.clear()
         text = f"options: {{track: {{row: id}}}}\nsteps: [{steps}]"
         outcome = await history.load(
-            text, connections, *inputs, limits=Limits(batch_rows=7)
+            text, connections | more, *inputs, limits=Limits(batch_rows=7)
         ).outcome()
         assert outcome.error == ""
         return seen
 
-    monkeypatch.setattr(Interpreter, "handle", observed)
     return run
 
 
@@ -110,3 +99,50 @@ async def test_diff_filters_the_unchanged_rows(load, tmp_path):
         run = await load(f"{READ % 'format: csv'}, {changes}, {WRITE}")
     assert outcomes([1, 3], run) == ["filtered", "delivered"]
     assert totals(run) == {"read": 2, "delivered": 1, "filtered": 1}
+
+
+@pytest.mark.parametrize("kept", [range(2, 40), range(1, 9), ()])
+@pytest.mark.parametrize("key", ["id", "number"])
+async def test_a_deletion_through_diff_is_traced(load, tmp_path, kept, key):
+    steps = f"""{READ % "format: csv"}, {{id: shape, type: map, to: {{{key}: id}}}},
+      {{id: changes, type: diff, by: {key}, when_empty: run}},
+      {{id: how, type: decision, if: change = "removed",
+        then: [{{id: drop, type: sql.delete, connection: store, table: t, match: id,
+                 values: {{id: key}}}}],
+        else: [{{id: keep, type: sql.upsert, connection: store, table: t, match: id,
+                 values: {{id: key}}}}]}}"""
+    await load(steps)
+    (tmp_path / "in.csv").write_text("id,n\n" + "".join(f"{n},{n}\n" for n in kept))
+    run = await load(steps)
+    with closing(sqlite3.connect(tmp_path / "db")) as database:
+        assert [row[0] for row in database.execute("SELECT id FROM t ORDER BY id")] == list(kept)
+    every = range(1, 41)
+    assert outcomes(every, run) == ["filtered" if n in kept else "delivered" for n in every]
+    assert (totals(run).get("filtered", 0), totals(run)["delivered"]) == (len(kept), 40 - len(kept))
+    (journey,) = trace(40, run)
+    assert (journey.origin.step, journey.events[0].step.rpartition("/")[2]) == ("changes", "drop")
+
+
+async def test_a_bulk_post_delivers_the_rows_that_the_server_has_stored(load):
+    stored = []
+
+    async def serve(reader, writer):
+        length = re.search(rb"(?i)content-length: (\d+)", await reader.readuntil(b"\r\n\r\n"))
+        ids = [int(row["id"]) for row in json.loads(await reader.readexactly(int(length[1])))]
+        stored.extend(n for n in ids if n % 11)
+        body = json.dumps({"results": [{"bad": n not in stored} for n in ids]}).encode()
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close\r\n")
+        writer.write(b"Content-Length: %d\r\n\r\n%b" % (len(body), body))
+        writer.close()
+
+    steps = f"""{READ % "format: csv"}, {{id: ten, type: combine, size: 10}},
+      {{id: post, type: http.request, connection: api, method: POST, path: /, body: "${{$}}",
+        output: replace}},
+      {{id: each, type: split, path: results}},
+      {{id: check, type: raise, code: BAD, message: bad, when: bad, on_error: dead_letter}}"""
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        run = await load(steps, api=("http", json.dumps({"base_url": url})))
+    every = range(1, 41)
+    assert outcomes(every, run) == ["delivered" if n in stored else "rejected" for n in every]
+    assert totals(run) == {"read": 40, "delivered": 40, "rejected": 3, "repeated": 3}

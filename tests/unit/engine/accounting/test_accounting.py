@@ -245,3 +245,26 @@ def test_a_caught_record_is_not_filtered_and_may_continue(load):
     block = f"{{id: t, type: try, each: true, body: [{body}], catch: [{catch}]}}"
     run = load(block, SEND, rows=[*ROWS, {"no": "B", "n": "x"}])
     assert [event.kind for event in trace("B", run)[0].events] == ["caught", "delivered"]
+
+
+@pytest.mark.parametrize(
+    ("results", "expected"),
+    [
+        ("$.{'refused': refused}", "DDDRDD"),
+        ("$.{'no': 'theirs' & n, 'refused': refused}", "DDDRDD"),
+        ("$reverse($)", "DDDRDD"),
+        ("$[refused]", "DDDRDD"),
+        ("$[refused].{'refused': true}", "????DD"),
+    ],
+    ids=["in order", "other keys", "reordered", "only refusals", "anonymous refusals"],
+)
+def test_a_result_of_a_bulk_request_belongs_to_its_own_record(load, results, expected):
+    run = load(
+        "{id: four, type: combine, size: 4}",
+        SEND,
+        f"""{{id: ask, type: target.rows, of: "[{{'results': [{results}]}}]"}}""",
+        "{id: each, type: split, path: results}",
+        "{id: bad, type: raise, code: BAD, message: bad, when: refused, on_error: dead_letter}",
+        key="'`no`'",
+    )
+    assert (letters(run), len(run.letters)) == (expected, 1)

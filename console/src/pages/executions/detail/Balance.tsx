@@ -3,7 +3,7 @@ import { requestFile } from "@/api/client";
 import { useRead } from "@/api/queries";
 import { BalanceTable } from "@/pages/balances/BalanceTable";
 import { DownloadCsv } from "@/pages/balances/DownloadCsv";
-import { Card, EmptyState, Loaded } from "@/ui";
+import { Badge, Card, EmptyState, Loaded } from "@/ui";
 import type { Execution } from "../execution";
 
 /** No event announces a checkpoint. */
@@ -20,7 +20,7 @@ export function Balance({ execution }: { execution: Execution }) {
   return (
     <Loaded query={query}>
       {(balance) =>
-        balance.totals.uncounted ? (
+        balance.totals.uncounted && balance.lines.length === 0 ? (
           <EmptyState icon={Scale} title="No counts">
             An execution reports its counts from its first checkpoint.
           </EmptyState>
@@ -30,6 +30,9 @@ export function Balance({ execution }: { execution: Execution }) {
             title={execution.part_of ? "Records of the parent execution" : "Records"}
             actions={<DownloadCsv name={`balance-${path.execution}`} read={read} />}
           >
+            {balance.totals.uncounted > 0 && (
+              <Badge tone="warning">Stopped while running: targets may have more records</Badge>
+            )}
             <BalanceTable label="Balance" balance={balance} />
           </Card>
         )

@@ -46,11 +46,12 @@ async def prepare(driver: Any, sql: str) -> tuple[Any, list[int]]:
     return prepared, _type_modifiers(next(_messages(received, _ROW_DESCRIPTION), bytearray()))
 
 
-async def count_effective(driver: Any, prepared: Any, rows: Iterable[Any]) -> int:
-    """Run a write for each row of parameters, and return how often it has affected any row."""
+async def find_ineffective(driver: Any, prepared: Any, rows: Iterable[Any]) -> list[int]:
+    """Run a write for each row of parameters, and return the indexes of those without effect."""
     with _recording(driver) as received:
         await prepared.executemany(rows)
-    return sum(not tag.endswith(b" 0\0") for tag in _messages(received, _COMMAND_COMPLETE))
+    tags = enumerate(_messages(received, _COMMAND_COMPLETE))
+    return [index for index, tag in tags if tag.endswith(b" 0\0")]
 
 
 @contextmanager

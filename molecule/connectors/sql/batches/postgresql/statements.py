@@ -45,6 +45,14 @@ DELETE: Final = """
     DELETE FROM {table} AS "the kept"
     USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" WHERE {same}
 """
+DELETE_AND_LIST: Final = """
+    WITH "the done" AS (
+        DELETE FROM {table} AS "the kept" USING (
+            SELECT {casts}, row_number() OVER () - 1 "its index" FROM ({sent}) AS "as sent"
+        ) AS "the given" WHERE {same} RETURNING "the given"."its index"
+    )
+    SELECT array_agg(DISTINCT "its index") FROM "the done"
+"""
 MERGE: Final = """
     MERGE INTO {table} AS "the kept"
     USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" ON {same}

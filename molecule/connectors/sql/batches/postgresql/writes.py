@@ -12,7 +12,7 @@ from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql import loops, statements
 from molecule.connectors.sql.batches.postgresql.constraints import find_violations
-from molecule.connectors.sql.batches.postgresql.description import count_effective
+from molecule.connectors.sql.batches.postgresql.description import find_ineffective
 from molecule.connectors.sql.batches.postgresql.encoding import copy_lines, holds_plain_numbers
 from molecule.connectors.sql.batches.postgresql.keys import stored_keys
 from molecule.connectors.sql.batches.postgresql.statements import Statements
@@ -185,9 +185,13 @@ class PostgresqlWriter(TableWriter):
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
-        if keys.count > tables.FEW_ROWS:
-            await self._prepare_planner(keys, list(keys.columns))
-        await self._run(statements.DELETE, keys, list(keys.columns), range(keys.count))
+        match, every = list(keys.columns), range(keys.count)
+        if not (await self._prepare_planner(keys, match)).is_plain:
+            await self._run(statements.DELETE, keys, match, every)  # A rule may forbid RETURNING.
+            return
+        statement = await self._statement(statements.DELETE_AND_LIST, keys, match, every)
+        ((matched,),) = await loops.fetch(await self.driver(), *statement)
+        self.counts.add_missed(keys.count, sorted(set(every).difference(matched or ())))
 
     def value(self, name: str, value: Any, declared: PostgresqlType) -> str | None:
         """Return the string form of a value."""
@@ -237,7 +241,7 @@ class PostgresqlWriter(TableWriter):
         if written_table(statement.source) is None:
             await prepared.executemany(values)
         else:
-            self.counts.add(len(rows), await count_effective(driver, prepared, values))
+            self.counts.add_missed(len(rows), await find_ineffective(driver, prepared, values))
 
     async def find_refused_writes(
         self, rows: TableRows, match: Sequence[str], cause: StepError, /
