@@ -33,6 +33,7 @@ from molecule.engine.control import (
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
+    delivered_claims,
     redriven_variables,
     set_aside_rows,
     step_accounting,
@@ -114,6 +115,15 @@ class Interpreter:
     def is_finished(self) -> bool:
         """Whether `Finish` has been returned."""
         return self._committer.is_finished
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether another thread may be changing the execution's state."""
+        return self._suspension is not None
+
+    def delivered_rows(self) -> list[delivered_claims.DeliveredRows]:
+        """Return the rows that keep their `dedup` claims if the execution ends now."""
+        return delivered_claims.find(self._run)
 
     def handle(self, event: Event) -> list[Instruction]:
         """Apply an event and return the instructions that follow from it."""

@@ -294,20 +294,24 @@ class WorkerHost:
         task.add_done_callback(lambda _: self._final_acks.pop(order.token, None))
 
     async def _acknowledge_stop(self, order: w.StopExecution, attempt: _Attempt | None) -> None:
-        reason = scheduling_reasons.STOPPED
+        reason, services = scheduling_reasons.STOPPED, self._services
+        client = AssignmentClient(services.calls, order.execution, order.token, services.limits)
         try:
             if attempt is not None:
                 within_s = self._services.limits.worker_late_step_ms_max / 1_000
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(attempt.runner.running_steps.wait_until_idle(), within_s)
+                if not attempt.task.done():
+                    with contextlib.suppress(TimeoutError, Fenced, MoleculeError):
+                        await asyncio.wait_for(
+                            attempt.runner.keep_claims_after_stop(client), within_s
+                        )
                 attempt.task.cancel()
                 await asyncio.wait([attempt.task])
                 if attempt.runner.running_steps.step:
                     return
                 if attempt.runner.has_left_doubt:
                     reason = scheduling_reasons.IN_DOUBT
-            services = self._services
-            client = AssignmentClient(services.calls, order.execution, order.token, services.limits)
             with contextlib.suppress(Fenced, MoleculeError):
                 await client.hand_back(None, reason=reason)
         finally:

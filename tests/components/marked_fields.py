@@ -65,6 +65,7 @@ _ADJUSTMENTS = {
     "sql.delete.values": {"values": {"flight": "@"}},
     "sql.lookup.each": {"parameters": {"tail": "$"}},
     "sql.lookup.key": {"each": "$"},
+    "sql.replace.children": {"children": '{"item": @}'},
     "sql.upsert.values": {"values": {"flight": "@"}},
     "table.delete.equals": {"if": "equals"},
     "table.put.equals": {"if": "equals"},

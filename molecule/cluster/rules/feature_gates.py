@@ -82,6 +82,8 @@ FIELDS: Final[dict[str, int]] = {
     "HeldBack.undelivered": 10,
     "Answer.occurrence": 9,
     "ClaimKey.checked_serial": 9,
+    "ClaimKeySet.serial": 10,
+    "ClaimKeySet.effects": 10,
     "UseTable.more": 9,
     "UseTable.more_keys": 9,
     "EndAttempt.held_back": 9,
@@ -148,6 +150,7 @@ COMPONENTS: Final[dict[str, int]] = {
     **dict.fromkeys(("edi.send", "edi.receive"), 8),
     **dict.fromkeys(("singer.tap", "singer.discover", "singer.write"), 8),
     "sql.describe": 8,
+    "sql.replace": 10,
     **dict.fromkeys(("xml.split", "xml.combine"), 8),
 }
 """The rules version that added each step, operation or trigger type. A node with older software

@@ -23,6 +23,18 @@ def of_table(kind: WriteKind, table: str, match: tuple[str, ...] = ()) -> Writes
     return Writes(kind, (_canonical(table),), records, key, by_row=True)
 
 
+def of_replacement(table: str, parent: tuple[str, ...]) -> Writes:
+    """Return the declaration of a replacement. With `parent`, each document is one whole record."""
+    if not parent:
+        return of_table(WriteKind.REPLACE, table)
+    key = tuple(sorted(parent, key=str.casefold))
+
+    def records(request: Request) -> Iterator[WrittenRecord]:
+        return _records(WriteKind.DELETE, key, Request(request.target, request.body["where"]))
+
+    return Writes(WriteKind.OVERWRITE, (_canonical(table),), records, key)
+
+
 def inferred(statement: str, *, exactly_once: bool) -> Writes:
     """Recognise the two statements of a full refresh, as language version 1 promises.
 

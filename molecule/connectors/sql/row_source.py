@@ -25,14 +25,14 @@ _Cell = TypeVar("_Cell")
 class RowSource:
     """Builds rows for one document, or for a batch if all of its rows are certainly valid."""
 
-    def __init__(self, config: Config, *, has_match: bool = True) -> None:
+    def __init__(self, config: Config, *, has_match: bool = True, field: str = "values") -> None:
         named = dict.fromkeys(config.texts("match") if has_match else ())
         self.match = tuple(check_column_name(name, "match") for name in named)
         self._values, self._expression = None, None
-        if config.has("values") and config.is_one_expression("values"):
-            self._expression = config.expression("values")
-        elif config.has("values"):
-            self._values = config.expressions("values")
+        if config.has(field) and config.is_one_expression(field):
+            self._expression = config.expression(field)
+        elif config.has(field):
+            self._values = config.expressions(field)
         self.mapped_fields = self._values.required_fields if self._values else ()
         if has_match and not self.match:
             raise InvalidConfig("match: must name at least one column")

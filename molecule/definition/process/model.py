@@ -380,12 +380,24 @@ class BaselinePlan:
 
 
 @dataclass(frozen=True, slots=True)
+class Bookmarks:
+    """The stored values that select the rows of one read."""
+
+    variables: frozenset[str]
+    puts: frozenset[str]
+    """The paths of the `table.put` steps that store such a value."""
+
+
+@dataclass(frozen=True, slots=True)
 class ProgressPlan:
     """The steps, by path, that remember how far a load has come; see `progress_plan.py`."""
 
     baselines: Mapping[str, BaselinePlan] = field(default_factory=dict)
     whole_lists: tuple[StepNode, ...] = ()
     """The steps that take a missing row for a deleted one."""
+    bookmarks: Mapping[str, Bookmarks] = field(default_factory=dict)
+    final_steps: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """For a `dedup` step, the steps whose output documents have been delivered in full."""
 
 
 @dataclass(frozen=True, slots=True)

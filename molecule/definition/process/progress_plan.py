@@ -5,12 +5,17 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from molecule.definition.process import rereads, step_roles
+from molecule.definition.process import bookmarks, rereads, step_roles
 from molecule.definition.process.model import BaselinePlan, ProgressPlan, StepNode, TriggerNode
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
+from molecule.model.effect import Effect, WriteKind
 
 _LOCATING_FIELDS: Final = ("path", "pattern", "key", "url", "statement", "query", "table", "entity")
+_SINGLE_PASS_BLOCKS: Final = frozenset(
+    {"try", "call", "guard", "foreach", "decision", "route", "validate"}
+)
+_REPORTING_STEPS: Final = frozenset({"log", "map", "set", "notify", "aggregate", "combine"})
 
 
 def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
@@ -19,6 +24,12 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
     return ProgressPlan(
         dict(_baselines(steps, every, trigger)),
         tuple(step for step in every if step.type == "diff" or step_roles.replaces_rows(step)),
+        dict(bookmarks.find(steps)),
+        {
+            step.path: final
+            for step in every
+            if step.type == "dedup" and (final := _final_steps(steps, every, step))
+        },
     )
 
 
@@ -32,14 +43,58 @@ def _baselines(
             yield step.path, BaselinePlan(_name(every, step))
         elif source := sources.get(step.path):
             writes = list(filter(step_roles.delivers, step_roles.after(steps, step.path)))
-            resends = bool(writes) and _only_overwrite(steps, writes)
+            resends = bool(writes) and _only_overwrite(writes)
             own_source = source if uses[source] == 1 else ""
             yield step.path, BaselinePlan(_name(every, step), own_source, bool(writes), resends)
 
 
-def _only_overwrite(steps: Sequence[StepNode], writes: Sequence[StepNode]) -> bool:
-    renewed = rereads.plan(steps).renewed
-    return all(write.path in renewed for write in writes)
+def _final_steps(
+    steps: Sequence[StepNode], every: list[StepNode], dedup: StepNode
+) -> frozenset[str]:
+    """Return the steps after which a claimed row needs nothing more, if a repeat would harm."""
+    later = list(step_roles.after(steps, dedup.path))
+    writes = list(filter(step_roles.delivers, later))
+    # An earlier write may clear the target, which then needs every row again.
+    if not writes or any(map(step_roles.delivers, step_roles.before(steps, dedup.path))):
+        return frozenset()
+    around = [block for block in every if step_roles.is_inside(dedup.path, block)]
+    on_the_way = later[: later.index(writes[-1])]
+    is_traceable = not (
+        dedup.effect_key
+        or any(rereads.clearing_steps(every, write) for write in writes)
+        or any(map(_hides_delivery, (*around, *later)))
+        or any(map(step_roles.combines, on_the_way))
+        or any(step_roles.may_split(one) and one.type != "http.request" for one in on_the_way)
+    )
+    if not is_traceable or _only_overwrite(writes):
+        return frozenset()
+    return frozenset(
+        step.path
+        for step in (*around, *later)
+        if all(one.built_in_type in _REPORTING_STEPS for one in step_roles.after(steps, step.path))
+    )
+
+
+def _hides_delivery(step: StepNode) -> bool:
+    """Return whether a row that the step has output may still need it again."""
+    if step.paths:
+        return (
+            step.built_in_type not in _SINGLE_PASS_BLOCKS
+            or "finally" in step.paths
+            or bool(step.undo)
+        )
+    is_joint = getattr(step.component, "writes_jointly", False) and not step.appends_list
+    return (
+        is_joint
+        or step.writes.kind in (WriteKind.REPLACE, WriteKind.CLEAR)
+        or bool(step.undo)
+        or step.type == "dispatch"
+    )
+
+
+def _only_overwrite(writes: Sequence[StepNode]) -> bool:
+    kinds = (WriteKind.OVERWRITE, WriteKind.DELETE)
+    return all(one.writes.kind in kinds and one.effect is not Effect.ONCE for one in writes)
 
 
 def _name(every: list[StepNode], step: StepNode) -> str:

@@ -34,7 +34,7 @@ def reads(step: StepNode) -> Iterator[Use]:
 
 def reads_in(settings: object) -> Iterator[Use]:
     """Yield what the expressions in these settings read."""
-    for expression in _expressions(settings):
+    for expression in expressions_in(settings):
         program = expression.program
         if "variables" in program.names:
             names = sorted(program.fields.get("variables", ()))
@@ -55,7 +55,8 @@ def written(steps: Iterable[StepNode], kind: str) -> set[str]:
     return {name.removesuffix("[]") for mapping in mappings for name in mapping.items}
 
 
-def _expressions(value: object) -> Iterator[Expression]:
+def expressions_in(value: object) -> Iterator[Expression]:
+    """Yield the expressions in any setting."""
     parts: Iterable[object] = ()
     if isinstance(value, Expression):
         yield value
@@ -70,4 +71,4 @@ def _expressions(value: object) -> Iterator[Expression]:
     ):
         parts = [getattr(value, field.name) for field in fields(value)]
     for part in parts:
-        yield from _expressions(part)
+        yield from expressions_in(part)

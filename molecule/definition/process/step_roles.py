@@ -38,12 +38,26 @@ def combines(step: StepNode) -> bool:
 
 def replaces_rows(step: StepNode) -> bool:
     """Return whether the step deletes the rows of its target that its list lacks."""
-    return bool(getattr(step.component, "runs_when_empty", False))
+    return needs_all_rows(step) or bool(getattr(step.component, "runs_when_empty", False))
+
+
+def needs_all_rows(step: StepNode) -> bool:
+    """Return whether the step is a replacement that no row may miss, even after a handled error."""
+    return bool(getattr(step.component, "needs_all_rows", False))
 
 
 def flattens(step: StepNode) -> bool:
     """Return whether the step is a `map` that splits each document into rows."""
     return step.built_in_type == "map" and bool(step.config.texts("flatten"))
+
+
+def may_split(step: StepNode) -> bool:
+    """Return whether the step itself may turn one document into several."""
+    return step.output.mode is OutputMode.REPLACE and (
+        step.kind == "operation"
+        or flattens(step)
+        or step.type.endswith(("split", "script", "decompress"))
+    )
 
 
 def nested(steps: Iterable[StepNode]) -> Iterator[StepNode]:

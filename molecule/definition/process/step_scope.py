@@ -43,6 +43,8 @@ class StepScope:
         is_handled = self.catching or self.verify or self.undo or self.message_batch
         if getattr(component, "fails_alone", False) and not is_handled:
             return OnError.FAIL_DOCUMENT
+        if getattr(component, "needs_all_rows", False):
+            return OnError.FAIL
         if hasattr(component, "joins_rows") and not is_handled:
             # A failed execution would load the rows that have been committed a second time.
             return OnError.DEAD_LETTER

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.batches import windows, writes
 from molecule.engine.control import blocks, declared_responses, pure_steps, streaming, unpacking
@@ -25,6 +26,7 @@ from molecule.engine.flow import (
     missing_fields,
     step_contexts,
     step_outcomes,
+    undelivered_rows,
     variable_access,
     whole_list_operations,
 )
@@ -96,6 +98,9 @@ def advance(run: Run, sequence: Sequence) -> None:
         return
     if run.observer is not None:
         run.observer.step_started(node, sequence.documents, run.variables)
+    if run.held.reasons and undelivered_rows.is_held_bookmark(run, node):
+        _bypass(run, sequence, node)
+        return
     if mapped := getattr(node.component, "mapped_fields", ()):
         run.warnings[node.path] = missing_fields.warning(mapped, sequence.documents, run.lists)
     if run.process.definition.retries_bodies:
@@ -127,6 +132,14 @@ def advance(run: Run, sequence: Sequence) -> None:
         _start_as_batches(run, sequence, node)
     else:
         _start_local(run, sequence, node)
+
+
+def _bypass(run: Run, sequence: Sequence, node: StepNode) -> None:
+    """Pass an operation's documents on unchanged, as if its `when` were false for all of them."""
+    sequence.inner = frame = Effects(sequence, node, started_at_ms=run.now_ms)
+    request_accounting.count(run, frame, "received", sequence.count)
+    request_accounting.count(run, frame, "bypassed", sequence.count)
+    run.complete(sequence, sequence.documents)
 
 
 def _start_as_batches(run: Run, sequence: Sequence, node: StepNode) -> None:
@@ -318,7 +331,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
                 emitted = [emit.document for emit in outcome]
                 onward.extend(early_return.on_return_step(run, sequence, emitted))
                 continue
-            if any(emit.document.id != document.id for emit in outcome):
+            if _becomes_parent(run, node, document, outcome):
                 run.register_parent(sequence, document)
             outcome = _route_emitted(node, document, outcome, onward, by_path)
         if isinstance(outcome, Failure):
@@ -338,6 +351,16 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
         blocks.start_paths(run, sequence, node, by_path, onward)
     else:
         run.complete(sequence, onward)
+
+
+def _becomes_parent(
+    run: Run, node: StepNode, document: Document, emitted: tuple[Emit, ...]
+) -> bool:
+    if emitted:
+        return any(emit.document.id != document.id for emit in emitted)
+    # A replacement needs `$parent` to delete the old rows of a document that no longer has any.
+    whole_lists = run.process.definition.progress.whole_lists
+    return any(map(step_roles.needs_all_rows, whole_lists)) and step_roles.may_split(node)
 
 
 def _outcomes_by_index(frame: Local, results: tuple[Outcome, ...]) -> dict[int, Outcome]:

@@ -51,11 +51,13 @@ def on_rejected(run: Run, node: StepNode, documents: Iterable[Document]) -> None
 
 
 def on_dropped(run: Run, node: StepNode, document: Document, *, is_row_error: bool) -> None:
-    """Account for `on_error: drop`, which is a filter only if the error is in the row itself."""
+    """Account for `on_error: drop`, which `diff` takes for a filter if the row is at fault."""
     inside = list(step_roles.nested([node]))
     reads_file = any(step_roles.reads(one) and "layout" in one.config for one in inside)
     is_filter = is_row_error and not reads_file
-    for step, between in () if is_filter else _affected(run, node):
+    for step, between in _affected(run, node):
+        if is_filter and step.type == "diff":
+            continue
         run.held.add_missing(step.path, _keys(run, step, [*inside, *between], [document]))
 
 
@@ -73,7 +75,7 @@ def _affected(run: Run, node: StepNode) -> Iterator[tuple[StepNode, list[StepNod
     if paths := {step.path for step in definition.progress.whole_lists}:
         later = list(step_roles.after(definition.steps, node.path))
         for index, step in enumerate(later):
-            if step.path in paths and step.type == "diff":
+            if step.path in paths and (step.type == "diff" or step_roles.needs_all_rows(step)):
                 yield step, later[:index]
 
 

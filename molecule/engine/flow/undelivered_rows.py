@@ -2,7 +2,7 @@
 
 A failed execution saves no progress, so only handled errors and `stop` matter here.
 
-Invariant: a cursor, baseline, claim or position variable passes a row only if that row was
+Invariant: a cursor, baseline, claim or bookmark passes a row only if that row was
 delivered, deliberately filtered or handled, or kept as a dead letter.
 """
 
@@ -11,8 +11,8 @@ from itertools import dropwhile, takewhile
 from typing import Final
 
 from molecule.component import document_lists
-from molecule.definition.process import state_usage, step_roles
-from molecule.definition.process.model import OnError, OutputMode, StepNode
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import dead_letter_parents, set_aside_rows, step_contexts
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
@@ -148,6 +148,12 @@ def held_variables(run: Run) -> set[str]:
     }
 
 
+def is_held_bookmark(run: Run, node: StepNode) -> bool:
+    """Return whether the step would move a bookmark in a key table past rows that were skipped."""
+    bookmarks = run.process.definition.progress.bookmarks
+    return any(node.path in bookmarks[read].puts for read in run.held.reasons if read in bookmarks)
+
+
 def record_in_timeline(run: Run) -> None:
     """Report each step whose progress is held back, whatever the timeline's limits are."""
     for step in run.process.definition.all_steps():
@@ -274,16 +280,7 @@ def _keeps_documents(step: StepNode) -> bool:
 
 
 def _changes_ids(steps: Iterable[StepNode]) -> bool:
-    return any(
-        step.output.mode is OutputMode.REPLACE
-        and (
-            step.kind == "operation"
-            or step_roles.combines(step)
-            or step_roles.flattens(step)
-            or step.type.endswith(("split", "script", "decompress"))
-        )
-        for step in steps
-    )
+    return any(step_roles.may_split(step) or step_roles.combines(step) for step in steps)
 
 
 def _is_repeated(run: Run, step: StepNode) -> bool:
@@ -300,14 +297,13 @@ def _has_progress(run: Run) -> bool:
 
 
 def _is_progress(run: Run, step: StepNode) -> bool:
-    return step_roles.saves_progress(step) or bool(_positions(run, step))
+    bookmarks = run.process.definition.progress.bookmarks.get(step.path)
+    has_bookmark = bookmarks is not None and bool(bookmarks.puts or _positions(run, step))
+    return has_bookmark or step_roles.saves_progress(step)
 
 
 def _positions(run: Run, step: StepNode) -> set[str]:
     """Return the persistent variables that select the rows which a step reads."""
-    state = run.process.definition.state
-    is_read = step.effect is Effect.PURE and step_roles.reads(step)
-    if state is None or not is_read or step.path not in state.readers:
-        return set()
-    names = {use.name for use in state_usage.reads(step) if use.kind == state_usage.VARIABLE}
-    return {name for name in state.persistent if name in names}
+    definition = run.process.definition
+    bookmarks, state = definition.progress.bookmarks.get(step.path), definition.state
+    return set(state.persistent) & bookmarks.variables if bookmarks and state else set()

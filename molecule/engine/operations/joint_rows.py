@@ -10,6 +10,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from molecule.component.contract import Reply
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -27,6 +28,7 @@ from molecule.engine.protocol.rejected_records import JointReply
 from molecule.engine.state.frames import Effects, Foreach, Joint, Sequence, Streamed
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
+from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 
 _IN_LOOP = "other iterations of a loop write to the same table"
@@ -38,7 +40,7 @@ def describe(run: Run, frame: Effects, *, is_partial: bool) -> JointList:
     items = sequence.documents.items[frame.next :]
     return JointList(
         replace(items[0], value=[]) if _is_placeholder(node, items[0]) else items[0],
-        _gap(run, sequence, node) or (_IN_LOOP if is_partial else ""),
+        _gap(run, sequence, node) or _own_gap(frame) or (_IN_LOOP if is_partial else ""),
         node.effect_key is None and list_keys.may_differ(run, sequence),
         step_contexts.share_names(run, sequence, items),
         error_catching.has_failed_siblings(sequence),
@@ -50,20 +52,31 @@ def _is_placeholder(node: StepNode, document: Document) -> bool:
     return document.id.endswith(step_contexts.empty_id_suffix(node))
 
 
+def _own_gap(frame: Effects) -> str:
+    if not step_roles.needs_all_rows(frame.node):
+        return ""
+    passed = frame.removed + count_documents(frame.sequence.documents.items[: frame.next])
+    has_lost = frame.outputs.count < passed or (
+        frame.failed is not None and frame.failed.error_class is ErrorClass.DATA
+    )
+    return "a document failed in this step's `when`" if has_lost else ""
+
+
 def _gap(run: Run, sequence: Sequence, node: StepNode) -> str:
     if list_keys.is_redrive(run):
         return "a redrive has only one document"
-    in_loop = False
+    in_loop, is_strict = False, not getattr(node.component, "accepts_lost_rows", False)
     for each in list_keys.outward(sequence):
         # A list inherits `is_incomplete` from the failures of other iterations too.
-        if each.is_incomplete and not each.first and not in_loop:
+        if is_strict and each.is_incomplete and not each.first and not in_loop:
             return "a document failed in an earlier step"
         block = each.parent
         repeats = isinstance(block, Streamed) or (isinstance(block, Foreach) and block.items > 1)
         if repeats and node.component.has_fixed_target:
             return _IN_LOOP
         in_loop |= repeats
-    return "a row was set aside before this step" if run.held.missing.get(node.path) else ""
+    is_missing = is_strict and run.held.missing.get(node.path)
+    return "a row was set aside before this step" if is_missing else ""
 
 
 def rule_out_partial_retries(frame: Effects) -> None:

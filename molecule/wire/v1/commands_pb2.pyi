@@ -4758,6 +4758,8 @@ class ClaimKeySet(_message.Message):
     STAGE_FIELD_NUMBER: _builtins.int
     PARTS_FIELD_NUMBER: _builtins.int
     ENTRIES_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    EFFECTS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -4766,9 +4768,15 @@ class ClaimKeySet(_message.Message):
     scope: _builtins.str
     window_ms: _builtins.int
     stage: _builtins.str
-    """open | check | close"""
+    """open | check | close | list | keep"""
     entries: _builtins.bytes
     """With `close`: the content of `parts`, if it is short."""
+    serial: _builtins.int
+    """`keep` commits the claims of delivered rows before a failure releases the others: either the
+    set `serial`, reduced to `parts`, or the single claims of `effects`, for `window_ms`.
+    """
+    effects: _builtins.bytes
+    """Fingerprints of 16 bytes each."""
     @_builtins.property
     def parts(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]: ...
     def __init__(
@@ -4783,10 +4791,12 @@ class ClaimKeySet(_message.Message):
         stage: _builtins.str = ...,
         parts: _abc.Iterable[Global___DocumentRef] | None = ...,
         entries: _builtins.bytes = ...,
+        serial: _builtins.int = ...,
+        effects: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "entries", b"entries", "execution", b"execution", "parts", b"parts", "scope", b"scope", "sequence", b"sequence", "stage", b"stage", "token", b"token", "window_ms", b"window_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "effects", b"effects", "entries", b"entries", "execution", b"execution", "parts", b"parts", "scope", b"scope", "sequence", b"sequence", "serial", b"serial", "stage", b"stage", "token", b"token", "window_ms", b"window_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -42,8 +42,9 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.key_sets import KEEP_RULES
 from molecule.model.encoding.row_batches import ARROW_RULES
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import Forbidden, MoleculeError, StepError
 from molecule.model.naming import part_ids
 from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState
@@ -67,6 +68,7 @@ from molecule.worker.node_client.assignment_client import (
     NodeCalls,
 )
 from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.node_client.kernel_lease import Fenced, Lease
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
@@ -183,6 +185,7 @@ class ExecutionRunner:
         self._now_ms = attempt_start.start_clock(order.cluster_time_ms)
         self._turn_ends_s = 0.0
         self._in_flight = 0
+        self._has_claims_to_keep = False
         self._fence = _Fence(services.lease)
         self._hand_back_mode = HandBackMode.NOT
         self._hand_back_reason = HANDED_BACK
@@ -278,7 +281,9 @@ class ExecutionRunner:
             self._order, settle_ms=self._services.settle_ms, keeps_failures=self._is_durable
         )
         interpreter = Interpreter(opened.process, facts, self._services.limits)
-        self._internal_clients.keys.baselines = opened.process.definition.progress.baselines
+        progress = opened.process.definition.progress
+        self._internal_clients.keys.baselines = progress.baselines
+        self._has_claims_to_keep = bool(progress.final_steps) and self._order.rules >= KEEP_RULES
         async with self.running_steps.turn():
             # Reading the input and position can also crash a worker, so it counts as a step of this
             # execution.
@@ -358,7 +363,29 @@ class ExecutionRunner:
                 self._metrics.record_steps(final)
             await self._assignment.hand_back(final, reason=self._hand_back_reason)
 
+    async def keep_claims_after_stop(self, assignment: AssignmentClient) -> None:
+        """Keep the claims of the rows that were delivered before a cancellation or timeout."""
+        interpreter = self._interpreter
+        if interpreter is None or not self._has_claims_to_keep:
+            return
+        # The interpreter handles the last reply as soon as its task runs, possibly in a thread.
+        await asyncio.sleep(_TURN_S)
+        while interpreter.is_suspended:  # noqa: ASYNC110 - the caller limits the time
+            await asyncio.sleep(_TURN_S)
+        await self._keep_delivered_claims(assignment)
+
+    async def _keep_delivered_claims(self, assignment: AssignmentClient) -> None:
+        order, interpreter = self._order, self._interpreter
+        if self._has_claims_to_keep and interpreter and (rows := interpreter.delivered_rows()):
+            cluster = ClusterOperations(assignment, order.execution, order.token, order.sequence)
+            try:
+                await self._long_lists.keep_claims(rows, cluster)
+            except (StepError, Forbidden) as error:
+                _log.warning("delivered_claims_not_kept", reason=error.message)
+
     async def _finish(self, item: Finish) -> None:
+        if item.state in (ExecutionState.FAILED, ExecutionState.CANCELLED):
+            await self._keep_delivered_claims(self._assignment)
         is_part = part_ids.parent_of(self._order.execution) is not None
         item = await self._prepare_report(item, self._long_lists.pending(item))
         resume_point = await self._store_resume_point(item)

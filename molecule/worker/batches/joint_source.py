@@ -8,6 +8,7 @@ from typing import Final
 
 from molecule.component.batches.list_builder import Spilled
 from molecule.component.contract import FailedRecord, JointPart, Receipt, Reply
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.protocol import failures, rejected_records
 from molecule.engine.protocol.failures import Failure
@@ -51,6 +52,8 @@ class JointSource:
                 for index, document in enumerate(rows.documents()):
                     if self._write.has_failed(document):
                         self._refused[part.positions[index]], wanted[index] = None, False
+            if self._refused and step_roles.needs_all_rows(self._step):
+                self.gap = "a document failed in this step's `when` or on another path"
             if all(wanted):
                 yield part
             elif any(wanted):

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import JointRequests, PartStore, Reply
+from molecule.engine.flow.delivered_claims import DeliveredRows
 from molecule.engine.protocol.events import BatchOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
@@ -28,7 +29,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime import document_samples
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
-from molecule.worker.batches import step_calls, write_preparation
+from molecule.worker.batches import kept_claims, step_calls, write_preparation
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.batches.joint_source import JointSource
 from molecule.worker.batches.row_matching import RowMatching
@@ -113,6 +114,12 @@ class LongLists:
             lambda: self._is_closed,
             exchange_baseline,
         )
+
+    async def keep_claims(
+        self, delivered: Sequence[DeliveredRows], cluster: ClusterOperations
+    ) -> None:
+        """Commit the `dedup` claims of these rows."""
+        await self._in_thread(kept_claims.keep, delivered, self.store, cluster)
 
     def with_parts(self, item: RunStep) -> RunStep:
         """Return the instruction with access to stored content, if its step uses that."""

@@ -95,6 +95,21 @@ class KeySetClient:
         answer = await self._apply(c.Command(claim_key_set=body), self._name)
         return {index: Holder(*holder) for index, *holder in orjson.loads(answer.value)}
 
+    async def held_claims(self) -> Listing:
+        """Return the execution's own claim sets, and whether it has single claims."""
+        body = c.ClaimKeySet(stage="list")
+        return Listing.of(await self._apply(c.Command(claim_key_set=body), self._name))
+
+    async def keep_set(self, serial: int, parts: Sequence[DocumentRef]) -> None:
+        """Reduce a claim set to `parts`, and keep it however the execution ends."""
+        body = c.ClaimKeySet(stage="keep", serial=serial, parts=_references(parts))
+        await self._apply(c.Command(claim_key_set=body), self._name)
+
+    async def keep_single(self, effects: bytes, window_ms: int) -> None:
+        """Keep the single claims of these effects, however the execution ends."""
+        body = c.ClaimKeySet(stage="keep", effects=effects, window_ms=window_ms)
+        await self._apply(c.Command(claim_key_set=body), self._name)
+
 
 def claim_in_progress(detail: str) -> StepError:
     """Return the error for a key whose holder may still release it."""

@@ -1,6 +1,7 @@
 """Handle the commands with which an owner stores and lists key sets. Each may be repeated."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 import orjson
@@ -45,6 +46,8 @@ def record_read(state: ClusterState, command: wire.RecordRead, changes: Changes)
 
 def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Changes) -> Outcome:
     """Carry out one stage of claiming the keys of a long list."""
+    if command.stage in ("list", "keep") and state.rules_version >= encoding.KEEP_RULES:
+        return _keep_delivered(state, command, changes)
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
         return fencing.reject_stale(
@@ -85,6 +88,33 @@ def unchecked_sets(
     sets = key_sets.active(state, key_sets.scope_group(execution.environment, command.scope))
     unchecked = [_describe(state, one, key) for one in sets if one.serial > command.checked_serial]
     return _answer({"sets": unchecked, "key": key.hex()}) if unchecked else None
+
+
+def _keep_delivered(state: ClusterState, command: wire.ClaimKeySet, changes: Changes) -> Outcome:
+    """List or commit the claims of an execution that is about to fail, or has been stopped."""
+    holder = ExecutionId(command.execution)
+    execution, straggler = state.executions.get(holder), state.stragglers.get(holder)
+    if execution is not None and fencing.may_use_tables(execution, command.token):
+        names = tuple(execution.progress.claims if execution.progress else ())
+    elif holder in state.leftovers and straggler is not None and straggler.token == command.token:
+        names = state.leftovers[holder].claims
+    else:
+        return fencing.reject_stale(state, holder, command.token, changes, command_name="claim")
+    held = {at: state.key_sets[at[0]][at[1]] for at in sorted(state.held_key_sets.get(holder, ()))}
+    if command.stage == "list":
+        sets = [_describe(state, one) for one in held.values()]
+        return _answer({"sets": sets, "has_claims": bool(names)})
+    for (group, name), one in held.items():
+        if one.serial == command.serial and command.parts:
+            until_ms = clamp_instant(state.time_ms + max(one.window_ms, 1))
+            kept = replace(one, parts=_parts(command.parts), until_ms=until_ms)
+            # The held set stays, because another owner may still complete the execution.
+            key_sets.put(state, group, f"{name}.kept", kept, changes)
+    joined, size = command.effects, encoding.KEY_BYTES
+    effects = {joined[start : start + size] for start in range(0, len(joined), size)}
+    delivered = [name for name in names if state.claims[name].effect in effects]
+    key_claims.commit_early(state, holder, delivered, clamp_duration(command.window_ms), changes)
+    return _answer({})
 
 
 def _convert(

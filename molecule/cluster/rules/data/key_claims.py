@@ -82,9 +82,28 @@ def commit(state: ClusterState, execution: Execution, changes: Changes) -> None:
         changes.dirty.mark("claims", name)
         claim = state.claims[name]
         for other in _other_holders(claim, execution.id):
-            _drop_from_holder(state, other, name, changes)
+            _drop_from_holder(state, other, {name}, changes)
         until_ms = clamp_instant(state.time_ms + window_ms)
         put(state, name, Claim(claim.effect, execution.id, until_ms))
+
+
+def commit_early(
+    state: ClusterState,
+    execution: ExecutionId,
+    names: Iterable[str],
+    window_ms: int,
+    changes: Changes,
+) -> None:
+    """Keep some claims of an execution for their window, however that execution ends."""
+    by_holder: dict[ExecutionId, set[str]] = {}
+    for name in sorted(names):
+        changes.dirty.mark("claims", name)
+        claim = state.claims[name]
+        for holder in (claim.execution, *claim.others):
+            by_holder.setdefault(holder, set()).add(name)
+        put(state, name, Claim(claim.effect, execution, clamp_instant(state.time_ms + window_ms)))
+    for holder, committed in by_holder.items():
+        _drop_from_holder(state, holder, committed, changes)
 
 
 def release(
@@ -105,14 +124,15 @@ def _other_holders(claim: Claim, execution: ExecutionId) -> list[ExecutionId]:
 
 
 def _drop_from_holder(
-    state: ClusterState, holder: ExecutionId, name: str, changes: Changes
+    state: ClusterState, holder: ExecutionId, dropped: set[str], changes: Changes
 ) -> None:
     if (running := state.executions.get(holder)) is not None:
         changes.touch(running)
-        del ensure_progress(running).claims[name]
+        for name in sorted(dropped):
+            del ensure_progress(running).claims[name]
         return
     changes.dirty.mark("leftovers", holder)
-    remaining = tuple(claim for claim in state.leftovers[holder].claims if claim != name)
+    remaining = tuple(claim for claim in state.leftovers[holder].claims if claim not in dropped)
     state.leftovers[holder] = replace(state.leftovers[holder], claims=remaining)
 
 

@@ -48,7 +48,7 @@ def active(state: ClusterState, group: str) -> list[KeySet]:
     """Return the sets of a group that have not expired, oldest first."""
     sets = state.key_sets.get(group, {}).values()
     valid = (one for one in sets if not 0 < one.until_ms <= state.time_ms)
-    return sorted(valid, key=lambda one: one.serial)
+    return sorted(valid, key=lambda one: (one.serial, -one.until_ms))
 
 
 def insert(state: ClusterState, group: str, name: str, key_set: KeySet) -> None:

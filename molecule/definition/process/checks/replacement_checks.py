@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from molecule.definition.process import step_roles
 from molecule.definition.process.model import (
     OutputMode,
     ProcessDefinition,
@@ -15,6 +16,9 @@ from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 
 _CHANGE_TRIGGERS: Final = ("sql.watch", "sql.cdc", "odata.watch", "salesforce.watch")
+_WHOLE_PARENTS: Final = (
+    "give the step the whole list, or use `children` if each document is a parent"
+)
 
 
 def check(
@@ -28,8 +32,12 @@ def check(
         hint = "set `per: event`, or use `mode: merge`"
     else:
         return
+    for step in _replacements_of_single_rows(steps):
+        problem = f"{trigger.type} divides its rows among executions, {_only_last(step)}"
+        reader.report(root.items["trigger"], "trigger", problem, _WHOLE_PARENTS)
     for step in _replacements_of_input(steps):
         if step.component.has_fixed_target:
+            hint = hint.replace("mode: merge", "sql.upsert") if step.type == "sql.replace" else hint
             problem = (
                 f"{trigger.type} divides its rows among executions, so step {step.path} would "
                 "replace the table with only the last of them"
@@ -42,6 +50,11 @@ def check_blocks(definition: ProcessDefinition, findings: Findings) -> None:
 
     It is only a warning if the write is conditional, since the skip may then be intended.
     """
+    for loop in step_roles.nested(definition.steps):
+        is_own = loop.spec.per == "block:each" and loop.place.file == definition.file
+        for step in _replacements_of_single_rows(loop.paths["steps"]) if is_own else ():
+            problem = f"this loop divides its rows among iterations, {_only_last(step)}"
+            findings.add((loop.place.line, loop.place.column), loop.path, problem, _WHOLE_PARENTS)
     everything = (step for top in definition.steps for step in top.all_steps())
     sequences = [definition.steps, *(path for step in everything for path in step.paths.values())]
     for block in (step for sequence in sequences for step in sequence[1:] if step.paths):
@@ -71,3 +84,19 @@ def _replacements_of_input(steps: Sequence[StepNode]) -> Iterator[StepNode]:
             yield step
         elif step.kind == "operation" and step.output.mode is not OutputMode.KEEP:
             return
+
+
+def _replacements_of_single_rows(steps: Sequence[StepNode]) -> Iterator[StepNode]:
+    """Yield the other replacements whose rows are the very documents that start `steps`."""
+    for step in step_roles.nested(steps):
+        if step_roles.may_split(step):
+            return
+        write = step.component
+        if step_roles.needs_all_rows(step) and not (
+            write.has_fixed_target and write.runs_when_empty
+        ):
+            yield step
+
+
+def _only_last(step: StepNode) -> str:
+    return f"so step {step.path} would replace its old rows with only the last of them"

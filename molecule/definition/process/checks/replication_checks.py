@@ -35,6 +35,11 @@ def _problems(
     for step in (step for top in steps for step in top.all_steps()):
         if not any(inner.connections for inner in step.all_steps()):
             continue
+        if step.type == "sql.replace":
+            yield (
+                f"may give step {step.path} only some rows of a table",
+                "use a `schedule` with `sql.query` instead",
+            )
         if hasattr(step.component, "joins_rows") and trigger.config.text("method") != "full":
             for name in ("mode", "key", "changes"):
                 if name in step.config and step.config.anything(name):

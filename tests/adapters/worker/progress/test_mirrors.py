@@ -5,7 +5,10 @@ import random
 import pytest
 
 from molecule.cluster.invariants import state_checks
+from molecule.component.triggering import BAD_RECORDS
+from molecule.model.document import Document
 from molecule.steps.lists import diff_comparison
+from tests.fakes import loads
 
 READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM orders}"
 DIFF = "{id: changes, type: diff, by: id}"
@@ -145,3 +148,12 @@ async def test_removals_wait_until_an_unreadable_row_is_corrected(shop):
         (shop.folder / "in").write_text("\n".join(["id,n", *lines.split()]))
         load = await shop.run(read, DIFF, WRITE)
         assert (shop.rows(), "2 missing keys" in load.warnings) == (rows, warns)
+
+
+async def test_an_unreadable_row_of_a_watched_file_is_not_deleted(shop, monkeypatch):
+    await changes(shop)
+    row = Document("0", {"id": 1, "n": 9}, properties={"trigger": {BAD_RECORDS: 1}})
+    monkeypatch.setattr(loads, "documents", lambda *_: (row,))
+    assert await changes(shop, DIFF, WRITE) == ["changed 1"]
+    await shop.run("{id: all, type: sql.replace, connection: db, table: copies}", state="FAILED")
+    assert shop.ids() == [1, 2, 3, 4, 5, 6]

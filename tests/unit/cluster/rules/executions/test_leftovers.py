@@ -82,3 +82,18 @@ def test_older_rules_release_at_once():
     replica, _ = holding(rules=7)
     cancel(replica)
     assert (taken_by_another(replica), claimed_by_another(replica)) == ("[1]", "claimed")
+
+
+def test_only_the_last_owner_can_keep_the_claim_of_a_row_delivered_before_a_cancellation():
+    replica, token = holding()
+    cancel(replica)
+    (claim,) = replica.state.claims.values()
+    for sender, rejection in ((token + 1, True), (token, False), (token, False)):
+        keep = wire.ClaimKeySet(
+            execution="e1", token=sender, stage="keep", effects=claim.effect, window_ms=60_000
+        )
+        assert bool(reason(replica.say(claim_key_set=keep))) == rejection
+    replica.end("e1", token, "PENDING", reason="stopped")
+    assert claimed_by_another(replica) == "duplicate"
+    replica.at_ms += 60_001
+    assert claimed_by_another(replica) == "claimed"

@@ -1,0 +1,218 @@
+"""The `sql.replace` operation, which atomically replaces a table or the rows of some parents."""
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Any, NoReturn
+
+from molecule.component.config import Config
+from molecule.component.contract import (
+    CallContext,
+    FailedRecord,
+    JointRows,
+    Receipt,
+    Reply,
+    Request,
+    StepContext,
+)
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import declared_writes, time_rules
+from molecule.connectors.sql.batches import target_table
+from molecule.connectors.sql.batches.replacement import Portion, Replacement, replacing
+from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.replacing_rows import DocumentRows, ReplacingRows, portion_of
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+
+@operation(
+    "sql.replace",
+    Spec(
+        title="Replace rows",
+        search_terms=("full refresh", "truncate", "overwrite", "load"),
+        summary="Replace all rows of a table, or those of some parents, in one transaction.",
+        fields={
+            "table": Field.text("Table whose rows are replaced, as `name` or `schema.name`."),
+            "values": Field.mapping(
+                "Map of columns to expressions, or one expression that returns a row or "
+                "a list of rows. Defaults to the document.",
+                required=False,
+                or_expression=True,
+            ),
+            "where": Field.mapping(
+                "Map of the columns that identify a parent to expressions. Only the rows of the "
+                "documents' parents are replaced, and the new rows get these values.",
+                required=False,
+            ),
+            "children": Field.expression(
+                "Expression for all rows of a parent, if each document is one parent. Use it "
+                "with `where`, instead of `values`.",
+                required=False,
+            ),
+            "if_empty": Field.choice(
+                "Whether a list without any row should `fail`, `clear` the old rows, or `keep` "
+                "them. Defaults to `clear` with `where`, and otherwise to `fail`.",
+                ("fail", "clear", "keep"),
+                required=False,
+            ),
+            "if_incomplete": Field.choice(
+                "Whether to `fail` if rows failed or were set aside before this step, or to "
+                "`replace` the old rows with the remaining ones.",
+                ("fail", "replace"),
+                default="fail",
+            ),
+            **target_table.FIELDS,
+            **time_rules.FIELDS,
+        },
+        effect=None,
+        connection=True,
+        sends_many=True,
+        errors=(
+            "transient.definite: lock timeout, pool exhausted, or timeout before the commit. "
+            "transient.unknown: timeout during the commit. permanent: the list is `empty` or "
+            "`incomplete`, a row is invalid, or the table is missing. data: with `children`, a "
+            "row is invalid, which fails only its parent."
+        ),
+        across_failover="The database rolls back an unfinished replacement, and it is repeated.",
+        example=Example(
+            config="{type: sql.replace, connection: warehouse, table: lines, where: {order: id}}",
+            given=({"id": 7, "item": "pen"},),
+            gives=(
+                (
+                    "replace lines order=7",
+                    {"where": {"order": 7}, "rows": [{"id": 7, "item": "pen", "order": 7}]},
+                ),
+            ),
+        ),
+    ),
+)
+class SqlReplace:
+    """Writes all documents of the step with one commit."""
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+    writes_jointly = joins_rows = True
+    appends = False
+
+    def __init__(self, config: Config) -> None:
+        self.time_rules = TimeRules.of(config)
+        self._target = TargetTable.of(config)
+        self._source = source = ReplacingRows(config)
+        if source.has_children and config.has("if_empty"):
+            raise InvalidConfig(
+                "if_empty: does not apply to `children`; use `when` to skip a parent without any"
+            )
+        self._if_empty = config.optional_text("if_empty") or ("clear" if source.where else "fail")
+        self.mapped_fields = source.mapped_fields
+        self.needs_all_rows = not source.has_children
+        self.writes = declared_writes.of_replacement(
+            self._target.name, tuple(source.where) if source.has_children else ()
+        )
+        self.accepts_lost_rows = config.text("if_incomplete") == "replace"
+        is_shared = self.needs_all_rows and all(one.is_constant for one in source.where.values())
+        self.has_fixed_target = is_shared and not any(
+            one.program.names for one in source.where.values()
+        )
+        self.runs_when_empty = self._if_empty == "fail" or (is_shared and self._if_empty == "clear")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Describe the rows of one document."""
+        target = f"replace {self._target.name}"
+        try:
+            rows, parent, types = self._source.of_document(document, context)
+        except StepError as error:
+            if self._source.has_children:
+                raise
+            # The whole list must fail, whereas `on_error` would apply to this document alone.
+            return Request(target, {"invalid": error.message})
+        target += "".join(f" {name}={value}" for name, value in parent.items())
+        return Request(target, {"where": parent, "rows": rows}, types=types)
+
+    def values_for(self, request: Request) -> tuple[Any, ...]:
+        """Return no values, because the documents continue as they are."""
+        del request
+        return ()
+
+    @with_time_rules
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Replace the rows, or change nothing."""
+        joint = call.joint.rows if call.joint else None
+        read, notes = partial(self._portions, request, joint), list[str]()
+        self._check_complete(joint)
+        if self._if_empty != "clear" and not await asyncio.to_thread(_has_rows, read()):
+            if self._if_empty == "fail":
+                self._fail(
+                    "the list has no rows; to allow that, set `if_empty` to `clear` or `keep`",
+                    "empty",
+                )
+            return _reply(joint, "no rows; the table was not changed", None)
+        if self._target.creates or self._target.new_columns == "add":
+            async for portion in _from_thread(read()):
+                async with self._target.transaction(client, call, portion.rows) as write:
+                    notes += write.notes
+        async with replacing(client, self._target, call) as replacement:
+            await self._delete_old_rows(replacement, read())
+            async for portion in _from_thread(read()):
+                refusals = replacement.insert(portion, deletes_parents=self._source.has_children)
+                async for position, error in refusals:
+                    await asyncio.to_thread(self._refuse, joint, position, error)
+            self._check_complete(joint)
+            receipt = replacement.receipt
+        return _reply(
+            joint, replacement.write.detail(f"{replacement.inserted} rows", *notes), receipt
+        )
+
+    async def _delete_old_rows(self, replacement: Replacement, portions: Iterator[Portion]) -> None:
+        try:
+            if not self._source.where:
+                await replacement.clear()
+            elif self.needs_all_rows:  # The rows of a parent may be anywhere in the list.
+                async for portion in _from_thread(portions):
+                    if portion.parents is not None:
+                        await replacement.delete(portion.parents)
+        except StepError as error:
+            if error.error_class is ErrorClass.DATA:
+                self._fail(f"where: {error.message}", error.error_code)
+            raise
+
+    def _portions(self, request: Request, joint: JointRows | None) -> Iterator[Portion]:
+        body = request.body
+        if joint is not None:
+            yield from self._source.portions(joint.parts(), partial(self._refuse, joint))
+        elif "invalid" in body:
+            self._fail(body["invalid"], "data")
+        else:
+            yield portion_of([0], [DocumentRows(body["rows"], body["where"], request.types)])
+
+    def _check_complete(self, joint: JointRows | None) -> None:
+        if self.needs_all_rows and joint is not None and joint.gap:
+            self._fail(f"a replacement needs all rows, but {joint.gap}", "incomplete")
+
+    def _refuse(self, joint: JointRows | None, position: int, error: StepError) -> None:
+        if joint is None or self.needs_all_rows:
+            self._fail(f"document {position + 1} of the list: {error.message}", error.error_code)
+        record = FailedRecord(position, None, error.error_code, error.message)
+        joint.refuse(position, record, is_member=False)
+
+    def _fail(self, problem: str, code: str) -> NoReturn:
+        message = f"{self._target.name} was not changed: {problem}"
+        raise StepError(message, error_class=ErrorClass.PERMANENT, error_code=code)
+
+
+def _has_rows(portions: Iterator[Portion]) -> bool:
+    return any(len(portion.rows) for portion in portions)
+
+
+async def _from_thread(portions: Iterator[Portion]) -> AsyncIterator[Portion]:
+    while portion := await asyncio.to_thread(lambda: next(portions, None)):
+        yield portion
+
+
+def _reply(joint: JointRows | None, detail: str, receipt: Receipt | None) -> Reply:
+    reply = Reply(detail=detail) if joint is None else joint.reply(detail, Receipt(0, 0))
+    return replace(reply, receipt=receipt)

@@ -1,0 +1,38 @@
+"""Warn about loads that would lose or repeat rows after a failed execution."""
+
+from collections.abc import Iterator
+
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.syntax.findings import Findings
+
+
+def warn(definition: ProcessDefinition, findings: Findings) -> None:
+    """Add the warnings for one process. Called processes are checked in their own files."""
+    for step in step_roles.nested(definition.steps):
+        for what, hint in _mistakes(definition, step) if step.place.file == definition.file else ():
+            findings.advise((step.place.line, step.place.column), step.path, what, hint)
+
+
+def _mistakes(definition: ProcessDefinition, step: StepNode) -> Iterator[tuple[str, str]]:
+    steps = definition.steps
+    if any(step.path in one.puts for one in definition.progress.bookmarks.values()):
+        earlier, later = step_roles.before(steps, step.path), step_roles.after(steps, step.path)
+        if any(map(_writes_outside, later)) and not any(map(_writes_outside, earlier)):
+            yield (
+                "this bookmark is stored before its rows are written, so a failure would skip them",
+                "move the step after the write, or use a persistent variable",
+            )
+    if step_roles.needs_all_rows(step):
+        for source in reversed(list(step_roles.before(steps, step.path))):
+            if step_roles.saves_progress(source):
+                yield (
+                    f"step {source.path} outputs only new rows, so the others would be deleted",
+                    "use `sql.upsert`, or `children` if each document is a parent",
+                )
+            if step_roles.may_split(source):
+                break
+
+
+def _writes_outside(step: StepNode) -> bool:
+    return step_roles.delivers(step) and step.connection is not None

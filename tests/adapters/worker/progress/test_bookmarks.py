@@ -1,0 +1,61 @@
+"""A bookmark does not pass skipped rows, by whichever route its value reaches the read."""
+
+import pytest
+
+from molecule.definition.authoring import progress_mistakes
+from molecule.definition.syntax.findings import Findings
+from tests.adapters.worker.progress.test_undelivered_rows import READ, WRITE, caught
+
+HEAD = "variables: {last: {initial: 0, persist: true}}"
+MARK = "{id: mark, type: variable.set, set: {last: id}}"
+GET = """{id: get, type: table.get, table: marks, key: '"orders"', missing: "null",
+    output: {into: saved}}, {id: start, type: map, to: {since: 'saved ? saved : 0'}}"""
+PUT = """{id: put, type: table.put, table: marks, key: '"orders"', value: '${id}'}"""
+
+
+def query(value):
+    return READ[:-1] + f" WHERE id > :last, parameters: {{last: {value}}}}}"
+
+
+def copied(kind, field, value):
+    return f"{{id: copy, type: {kind}, {field}: {{since: $variables.last}}}}", query(value), MARK
+
+
+ROUTES = {
+    "field": copied("map", "to", "since"),
+    "property": copied("set", "set", "$properties.since"),
+    "variable": copied("variable.set", "set", "$variables.since"),
+    "filter": (READ, "{id: new, type: filter, if: id > $variables.last}", MARK),
+    "table": (GET, query("since"), PUT),
+}
+
+
+@pytest.mark.parametrize("route", ROUTES)
+async def test_the_bookmark_moves_only_once_its_rows_are_written(shop, route):
+    *reading, saving = ROUTES[route]
+    steps = (*reading, caught(WRITE), saving)
+    shop.sql("ALTER TABLE copies RENAME TO away")
+    await shop.run(*steps, head=HEAD)
+    shop.sql("ALTER TABLE away RENAME TO copies")
+    await shop.run(*steps, head=HEAD)
+    assert shop.rows() == shop.rows("orders")
+    assert (await shop.run(*steps, head=HEAD)).result.values == []
+
+
+@pytest.mark.parametrize(
+    ("steps", "warned"),
+    [
+        ((GET, query("since"), PUT, WRITE), ["put"]),
+        ((GET, query("since"), WRITE, PUT), []),
+        ((GET, READ, PUT, WRITE), []),
+        (
+            (READ[:-1] + ", cursor: id}", "{id: all, type: sql.replace, connection: db, table: t}"),
+            ["all"],
+        ),
+    ],
+)
+async def test_lint_finds_loads_that_would_lose_rows(shop, steps, warned):
+    definition = shop.load(*steps).packages.opened.process.definition
+    findings = Findings(definition.file, limit=9)
+    progress_mistakes.warn(definition, findings)
+    assert [warning.where for warning in findings.warnings] == warned
