@@ -149,6 +149,7 @@ class Runtime:
         )
         self._build_leader()
         self._build_documents()
+        self._build_standby_barrier()
         self._recovery = RecoveryComponents(
             config,
             driver=self._driver,
@@ -242,9 +243,13 @@ class Runtime:
             reroutes=config.network.rerouting,
             voters=lambda: self._addresses.voters,
         )
+
+    def _build_standby_barrier(self) -> None:
+        config = self._config
         self._standby_barrier = standby_barrier.StandbyBarrier(
             state=lambda: self._replica.state,
             until_stored=self._driver.until_on_standby,
+            until_documents_stored=self._documents.on_standby.until_stored,
             epoch=lambda: self._leader.epoch,
             now_ms=self._clock.now_ms,
             proposer=self._proposer,
@@ -404,6 +409,7 @@ class Runtime:
         self._gateway_service = build_gateway_service(
             GatewayDependencies(
                 calls=calls,
+                ask_standby=self._ask_standby,
                 promoter=self._recovery.promoter,
                 on_token_used=self._token_expiry.record_use,
                 records=records,

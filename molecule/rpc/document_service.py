@@ -202,6 +202,9 @@ class DocumentsService(PeerDocumentsServicer):
         del context
         self._may_call(caller())
         await self._access.require_member(caller().name, "list documents")
+        if request.digests:
+            absent = await self._store.missing(list(request.digests))
+            return peer_documents_pb2.MissingDocumentsReply(count=len(absent))
         index, digests = await self._missing(request.index)
         listed = digests[: self._limits.documents_missing_reported_max]
         return peer_documents_pb2.MissingDocumentsReply(
@@ -260,6 +263,13 @@ class DocumentsClient:
         with errors.translate_errors():
             reply = await self._stub.Missing(request, timeout=timeout_s)
         return MissingDocuments(reply.count, frozenset(reply.digests), reply.index)
+
+    async def has_all(self, digests: Sequence[str], *, timeout_s: float) -> bool:
+        """Return whether the other node has stored all these documents."""
+        request = peer_documents_pb2.MissingDocumentsRequest(digests=digests)
+        with errors.translate_errors():
+            reply = await self._stub.Missing(request, timeout=timeout_s)
+        return not reply.count
 
     async def get(self, digest: str, *, timeout_s: float | None = None) -> bytes | None:
         """Fetch a document, or return None if it is absent. The caller must verify the digest."""

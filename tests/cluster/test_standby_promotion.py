@@ -37,6 +37,7 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
             refused = await cluster.post(PROMOTE, {}, at=node)
             assert refused.status_code == 409
             assert "the primary is healthy" in refused.text
+        assert (await cluster.get("/readyz", at="s1", location="active")).status_code == 503
 
         cluster.cut_locations()
         lost = await cluster.accepted("once", "pay.lost", at="n1")
@@ -52,6 +53,7 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
         assert repeated.json()["promoted_at_ms"] == report.promoted_at_ms
         after = [await cluster.accepted("once", name, at="s1") for name in ("pay.lost", "pay.new")]
         await cluster.all_completed(after, at="s1")
+        assert (await cluster.get("/readyz", at="s1", location="active")).status_code == 200
 
         cluster.heal()
         await becomes_fenced(cluster, "n1")

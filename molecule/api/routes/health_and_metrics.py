@@ -61,6 +61,9 @@ def router(
         Returns 503 with the reasons if it is not ready.
         """
         health = await _health(api, request)
+        if request.query_params.get("location") == "active" and health["role"] == "standby":
+            reasons = [*health["reasons"], "this node is in the standby location"]
+            health = {**health, "ready": False, "reasons": reasons}
         return _probe_response(health, is_healthy=health["ready"])
 
     @routes.get("/startupz", **response_docs(Readiness, also={503: Readiness}))

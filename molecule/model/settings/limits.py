@@ -419,6 +419,10 @@ class Limits(Settings):
     """In protected mode, an effect waits this long for the standby. Its execution then releases
     its worker slot and waits until the standby is reachable.
     """
+    standby_caller_wait_ms_max: int | None = None
+    """If set, protected mode acknowledges a submission or a request to an HTTP listener only when
+    the standby has it. After this long, the caller gets `outcome_unknown` and must retry.
+    """
     wait_in_worker_ms_max: int = 2_000
     """Waits up to this long keep their worker slot. Longer ones release it."""
     gate_wait_ms_max: int = 4_000

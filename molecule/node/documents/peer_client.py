@@ -1,7 +1,7 @@
 """Store and fetch documents on other voters, addressed by node ID."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from molecule.config import Limits
 from molecule.model.errors import NotFound
@@ -48,6 +48,11 @@ class PeerDocumentClient:
         """Return the referenced documents that `voter` lacks, as of log index `index` or later."""
         within_s = self._limits.documents_missing_ms_max / 1000
         return await self._client_for(voter).missing(index, timeout_s=within_s)
+
+    async def has_all(self, node: str, digests: Sequence[str]) -> bool:
+        """Return whether `node` has stored all these documents."""
+        within_s = self._limits.documents_missing_ms_max / 1000
+        return await self._client_for(node).has_all(digests, timeout_s=within_s)
 
     def _client_for(self, voter: str) -> DocumentsClient:
         address = self._address_of(voter)

@@ -18,6 +18,7 @@ from molecule.node.hybrid.local_api import LocalApi
 from molecule.node.hybrid.records import UPLINK, UPLINK_NAME, Uplink
 from molecule.node.hybrid.residency import Residency
 from molecule.node.hybrid.routing import CallRouter
+from molecule.node.leader.standby_barrier import AskStandby
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
@@ -42,6 +43,7 @@ class HybridContext:
     payloads: PayloadStore
     sources: SourceQueries
     ask_worker: AskWorker
+    ask_standby: AskStandby
     vault: Vault
     metrics: NodeMetrics
     leader: Callable[[], str | None]

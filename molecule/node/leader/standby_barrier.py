@@ -1,4 +1,4 @@
-"""Hold effects back until the standby has stored their intents (protected mode).
+"""Hold effects and acknowledgements back until the standby has caught up (protected mode).
 
 Invariant: the leader confirms an execution's checkpoint only if its own state contains that
 checkpoint and a majority of the standby's replicas has stored the log up to that state.
@@ -13,7 +13,7 @@ from typing import Final
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model.errors import MoleculeError, NoLeader
+from molecule.model.errors import MoleculeError, NoLeader, OutcomeUnknown
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.replication.proposer import Proposer
 from molecule.wire.v1 import commands_pb2 as c
@@ -36,10 +36,12 @@ class StandbyBarrier:
         now_ms: Callable[[], int],
         proposer: Proposer,
         limits: Limits,
+        until_documents_stored: Callable[[int], Awaitable[None]] | None = None,
     ) -> None:
         """Create a barrier. `until_stored` returns once the standby has a log index on disk."""
         self._state = state
         self._until_stored = until_stored
+        self._until_documents_stored = until_documents_stored
         self._epoch = epoch
         self._now_ms = now_ms
         self._proposer = proposer
@@ -50,9 +52,12 @@ class StandbyBarrier:
         """Return whether the execution may send its request. Raises `NoLeader` on other nodes.
 
         A request without an execution asks whether the standby has the whole log, in any mode.
+        With `input_index`, it asks whether the input up to that index may be acknowledged.
         """
         if self._epoch() is None:
             raise NoLeader("only the leader knows what the standby has stored")
+        if request.input_index:
+            return w.StandbyAnswer(stored=await self._has_input(request.input_index))
         if not request.execution:
             return w.StandbyAnswer(stored=await self._has_log())
         state = self._state()
@@ -65,6 +70,20 @@ class StandbyBarrier:
             return w.StandbyAnswer(stored=True)
         # During an outage, waiting for each effect would occupy every worker slot.
         return w.StandbyAnswer(stored=not self._is_unreachable and await self._has_log())
+
+    async def _has_input(self, index: int) -> bool:
+        if self._state().index < index:
+            raise NoLeader("another leader has committed this input")
+        if not standby_protection.is_protected(self._state()):
+            return True
+        try:
+            async with asyncio.timeout(self._limits.standby_wait_ms_max / 1000):
+                await self._until_stored(index)
+                if self._until_documents_stored is not None:
+                    await self._until_documents_stored(index)
+        except TimeoutError:
+            return False
+        return True
 
     async def _has_log(self) -> bool:
         try:
@@ -104,6 +123,22 @@ class StandbyBarrier:
                 [[c.Command(version=1, release_execution=release)] for release in releases]
             )
         return len(releases) == count_max
+
+
+async def confirm_input(ask: AskStandby, index: int, *, within_s: float) -> None:
+    """Wait until the input up to `index` may be acknowledged, or raise `OutcomeUnknown`."""
+    try:
+        async with asyncio.timeout(within_s):
+            while True:
+                with contextlib.suppress(MoleculeError):
+                    if (await ask(w.StandbyAsk(input_index=index))).stored:
+                        return
+                await asyncio.sleep(_POLL_S)
+    except TimeoutError:
+        raise OutcomeUnknown(
+            "the standby has not stored this input, so a promotion could lose it: send it again "
+            "with the same idempotency key, and see `molecule standby status`"
+        ) from None
 
 
 def at_leader(

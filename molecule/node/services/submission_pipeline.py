@@ -16,6 +16,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterable
 
 from molecule.access.policy import ADMIN, Actor
+from molecule.cluster.rules import standby_protection
 from molecule.config import Limits
 from molecule.model.errors import (
     InMaintenance,
@@ -33,6 +34,7 @@ from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.repair.planning import Repairs
 from molecule.node.actions.repair.retry import fill_retry
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.leader.standby_barrier import AskStandby, confirm_input
 from molecule.node.queries.executions.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.freshness import ReplicaFreshness
@@ -71,7 +73,9 @@ class SubmissionPipeline:
         limits: Limits,
         freshness: ReplicaFreshness,
         volatile: SubmitVolatile | None = None,
+        ask_standby: AskStandby | None = None,
     ) -> None:
+        self._ask_standby, self._standby_wait_ms = ask_standby, limits.standby_caller_wait_ms_max
         self._guard, self._freshness, self._queries = guard, freshness, queries
         self._submitter, self._volatile = submitter, volatile
         self._replica, self._barrier, self._until_applied = replica, barrier, until_applied
@@ -93,6 +97,10 @@ class SubmissionPipeline:
             results, index = [SubmissionResult(repaired_by, repeated_key=True)], 0
         else:
             results, index = await self._accept_with_catch_up(request, wait_ms)
+        if self._standby_wait_ms and index:
+            await self._wait_for_standby(
+                index, _clamp_wait(self._standby_wait_ms, deadline_s - loop.time())
+            )
         reply, listens = d.SubmitReply(), bool(request.listener)
         # A deployment during the wait must not change the form of this response.
         shaping = listens and listener_requests.version_with(
@@ -149,6 +157,10 @@ class SubmissionPipeline:
             # A deployment made through another node may not be applied here yet.
             await self._barrier.catch_up()
             await self._submitter.authenticate_caller(request)
+
+    async def _wait_for_standby(self, index: int, wait_ms: int) -> None:
+        if self._ask_standby is not None and standby_protection.holds_input(self._replica.state):
+            await confirm_input(self._ask_standby, index, within_s=wait_ms / 1000)
 
     async def _fill_in_retry(self, request: d.SubmitRequest) -> tuple[d.SubmitRequest, str]:
         """Return the complete request, and the execution that already does its work, if any."""

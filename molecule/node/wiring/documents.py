@@ -21,6 +21,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.retention.operator_api import document_usage
+from molecule.node.standby.document_confirmation import DocumentConfirmation
 from molecule.node.standby.document_follower import DocumentFollower
 from molecule.node.standby.document_pusher import DocumentPusher
 from molecule.node.wiring.retention import RetentionComponents
@@ -95,6 +96,11 @@ class DocumentComponents:
             is_standby=lambda: config.id in addresses.standby,
             missing=store.missing,
             copy_here=self.payloads.copy_here,
+        )
+        self.on_standby = DocumentConfirmation(
+            state=lambda: replica.state,
+            standby=lambda: addresses.standby,
+            has_all=self.peers.has_all,
         )
         self.replica_locator = ReplicaLocator(
             me=config.id,

@@ -61,6 +61,7 @@ from molecule.node.hybrid.local_api import LocalApi
 from molecule.node.hybrid.residency import Residency
 from molecule.node.hybrid.routing import CallRouter
 from molecule.node.leader.connection_tests import ClusterConnectionTest
+from molecule.node.leader.standby_barrier import AskStandby
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.monitoring.diagnostics import LocalNodeQueries
@@ -125,6 +126,7 @@ class GatewayDependencies:
     protection: ProtectionApi
     scrubs: ScrubApi
     standby: StandbyApi
+    ask_standby: AskStandby
     promoter: StandbyPromoter
     membership: MembershipManager
     change: Change
@@ -270,6 +272,7 @@ def _build_pipeline(
     deps: GatewayDependencies, guard: RequestGuard, queries: QueryRouter, repairs: Repairs
 ) -> SubmissionPipeline:
     return SubmissionPipeline(
+        ask_standby=deps.ask_standby,
         guard=guard,
         repairs=repairs,
         submitter=deps.submit,
@@ -289,6 +292,7 @@ def _build_hybrid_context(
     deps: GatewayDependencies, sources: SourceQueries, api: LocalApi
 ) -> HybridContext:
     return HybridContext(
+        ask_standby=deps.ask_standby,
         config=deps.config,
         replica=deps.replica,
         store=deps.store,

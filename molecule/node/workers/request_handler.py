@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers.executions import submission_commands
+from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.state.cluster_state import ClusterState
@@ -137,6 +138,13 @@ class WorkerStateReader:
         queue = queue_names.parse_query_name(name)
         if queue is not None:
             return self._queue(QueueName(*queue), token)
+        progress = self._progress(name)
+        if standby_protection.holds_input(self._state()):
+            # A trigger also releases input because of progress that an earlier run committed.
+            progress.standby_index = self._state().index
+        return progress
+
+    def _progress(self, name: str) -> w.GroupState:
         group = self._state().groups.get(GroupId(name))
         if group is None:
             return w.GroupState(known=False)
@@ -264,8 +272,8 @@ class WorkerRequestHandler:
         return w.CallAnswer(gate=await self._gates.acquire(ask))
 
     async def await_standby(self, ask: w.StandbyAsk) -> w.CallAnswer:
-        """Wait until the standby has stored an attempt's checkpoint."""
-        if not self._agent.core.holds(ask.execution, ask.token):
+        """Wait until the standby has stored an attempt's checkpoint, or a trigger's input."""
+        if not ask.input_index and not self._agent.core.holds(ask.execution, ask.token):
             raise _not_owner_error(ask.execution, ask.token)
         return w.CallAnswer(standby=await self._standby(ask) if self._standby else None)
 
@@ -340,6 +348,8 @@ class WorkerRequestHandler:
             commands.append(c.Command(version=1, record_group=submit.group))
         result = await self._forwarder.propose_with_retry(commands, within_s=self._within_s)
         answer = w.CallAnswer()
+        if any(standby_protection.INPUT_FACT in outcome.facts for outcome in result.outcomes):
+            answer.standby_index = result.index
         for command, outcome in zip(commands, result.outcomes, strict=True):
             if command.WhichOneof("kind") == "submit_execution":
                 submitted = submission_result(command.submit_execution, outcome)

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%molecule/wire/v1/peer_documents.proto\x12\x10molecule.wire.v1\"\x86\x01\n\x0fPutDocumentPart\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x12\n\nsize_bytes\x18\x02 \x01(\x03\x12\x11\n\texecution\x18\x03 \x01(\t\x12\r\n\x05token\x18\x04 \x01(\x03\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x1c\n\x14is_encrypted_at_rest\x18\x06 \x01(\x08\"\x12\n\x10PutDocumentReply\"&\n\x13HasDocumentsRequest\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\"$\n\x11HasDocumentsReply\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\"$\n\x12GetDocumentRequest\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\"\x1f\n\x0c\x44ocumentPart\x12\x0f\n\x07\x63ontent\x18\x01 \x01(\x0c\"(\n\x17MissingDocumentsRequest\x12\r\n\x05index\x18\x01 \x01(\x03\"F\n\x15MissingDocumentsReply\x12\r\n\x05\x63ount\x18\x01 \x01(\x03\x12\x0f\n\x07\x64igests\x18\x02 \x03(\t\x12\r\n\x05index\x18\x03 \x01(\x03\x32\xe0\x02\n\rPeerDocuments\x12N\n\x03Put\x12!.molecule.wire.v1.PutDocumentPart\x1a\".molecule.wire.v1.PutDocumentReply(\x01\x12Q\n\x03Has\x12%.molecule.wire.v1.HasDocumentsRequest\x1a#.molecule.wire.v1.HasDocumentsReply\x12M\n\x03Get\x12$.molecule.wire.v1.GetDocumentRequest\x1a\x1e.molecule.wire.v1.DocumentPart0\x01\x12]\n\x07Missing\x12).molecule.wire.v1.MissingDocumentsRequest\x1a\'.molecule.wire.v1.MissingDocumentsReplyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%molecule/wire/v1/peer_documents.proto\x12\x10molecule.wire.v1\"\x86\x01\n\x0fPutDocumentPart\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x12\n\nsize_bytes\x18\x02 \x01(\x03\x12\x11\n\texecution\x18\x03 \x01(\t\x12\r\n\x05token\x18\x04 \x01(\x03\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x1c\n\x14is_encrypted_at_rest\x18\x06 \x01(\x08\"\x12\n\x10PutDocumentReply\"&\n\x13HasDocumentsRequest\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\"$\n\x11HasDocumentsReply\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\"$\n\x12GetDocumentRequest\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\"\x1f\n\x0c\x44ocumentPart\x12\x0f\n\x07\x63ontent\x18\x01 \x01(\x0c\"9\n\x17MissingDocumentsRequest\x12\r\n\x05index\x18\x01 \x01(\x03\x12\x0f\n\x07\x64igests\x18\x02 \x03(\t\"F\n\x15MissingDocumentsReply\x12\r\n\x05\x63ount\x18\x01 \x01(\x03\x12\x0f\n\x07\x64igests\x18\x02 \x03(\t\x12\r\n\x05index\x18\x03 \x01(\x03\x32\xe0\x02\n\rPeerDocuments\x12N\n\x03Put\x12!.molecule.wire.v1.PutDocumentPart\x1a\".molecule.wire.v1.PutDocumentReply(\x01\x12Q\n\x03Has\x12%.molecule.wire.v1.HasDocumentsRequest\x1a#.molecule.wire.v1.HasDocumentsReply\x12M\n\x03Get\x12$.molecule.wire.v1.GetDocumentRequest\x1a\x1e.molecule.wire.v1.DocumentPart0\x01\x12]\n\x07Missing\x12).molecule.wire.v1.MissingDocumentsRequest\x1a\'.molecule.wire.v1.MissingDocumentsReplyb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -44,9 +44,9 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_DOCUMENTPART']._serialized_start=332
   _globals['_DOCUMENTPART']._serialized_end=363
   _globals['_MISSINGDOCUMENTSREQUEST']._serialized_start=365
-  _globals['_MISSINGDOCUMENTSREQUEST']._serialized_end=405
-  _globals['_MISSINGDOCUMENTSREPLY']._serialized_start=407
-  _globals['_MISSINGDOCUMENTSREPLY']._serialized_end=477
-  _globals['_PEERDOCUMENTS']._serialized_start=480
-  _globals['_PEERDOCUMENTS']._serialized_end=832
+  _globals['_MISSINGDOCUMENTSREQUEST']._serialized_end=422
+  _globals['_MISSINGDOCUMENTSREPLY']._serialized_start=424
+  _globals['_MISSINGDOCUMENTSREPLY']._serialized_end=494
+  _globals['_PEERDOCUMENTS']._serialized_start=497
+  _globals['_PEERDOCUMENTS']._serialized_end=849
 # @@protoc_insertion_point(module_scope)

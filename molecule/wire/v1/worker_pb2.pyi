@@ -855,6 +855,7 @@ class CallAnswer(_message.Message):
     OUTCOMES_FIELD_NUMBER: _builtins.int
     GATE_FIELD_NUMBER: _builtins.int
     STANDBY_FIELD_NUMBER: _builtins.int
+    STANDBY_INDEX_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     done: _builtins.bool
     code: _builtins.str
@@ -862,6 +863,8 @@ class CallAnswer(_message.Message):
     message: _builtins.str
     definite: _builtins.bool
     content: _builtins.bytes
+    standby_index: _builtins.int
+    """If not 0, a trigger may act on this only when the standby has this log index."""
     @_builtins.property
     def reference(self) -> _commands_pb2.DocumentRef: ...
     @_builtins.property
@@ -888,10 +891,11 @@ class CallAnswer(_message.Message):
         outcomes: _abc.Iterable[Global___WordOutcome] | None = ...,
         gate: Global___GateAnswer | None = ...,
         standby: Global___StandbyAnswer | None = ...,
+        standby_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["gate", b"gate", "group", b"group", "reference", b"reference", "standby", b"standby"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "content", b"content", "definite", b"definite", "done", b"done", "gate", b"gate", "group", b"group", "message", b"message", "number", b"number", "outcomes", b"outcomes", "reference", b"reference", "standby", b"standby"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "content", b"content", "definite", b"definite", "done", b"done", "gate", b"gate", "group", b"group", "message", b"message", "number", b"number", "outcomes", b"outcomes", "reference", b"reference", "standby", b"standby", "standby_index", b"standby_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -906,20 +910,24 @@ class StandbyAsk(_message.Message):
     EXECUTION_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
     SEQUENCE_FIELD_NUMBER: _builtins.int
+    INPUT_INDEX_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     """Empty: the whole log."""
     token: _builtins.int
     sequence: _builtins.int
+    input_index: _builtins.int
+    """If not 0, asks whether the input accepted up to this log index may be acknowledged."""
     def __init__(
         self,
         *,
         execution: _builtins.str = ...,
         token: _builtins.int = ...,
         sequence: _builtins.int = ...,
+        input_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "input_index", b"input_index", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1004,6 +1012,7 @@ class GroupState(_message.Message):
     RUNNING_FIELD_NUMBER: _builtins.int
     QUEUED_FIELD_NUMBER: _builtins.int
     CANCELLED_FIELD_NUMBER: _builtins.int
+    STANDBY_INDEX_FIELD_NUMBER: _builtins.int
     known: _builtins.bool
     through: _builtins.int
     closed: _builtins.bool
@@ -1023,6 +1032,8 @@ class GroupState(_message.Message):
     queued: _builtins.int
     """Those that wait for a slot, a busy concurrency key or their target."""
     cancelled: _builtins.int
+    standby_index: _builtins.int
+    """If not 0, a trigger may act on this only when the standby has this log index."""
     @_builtins.property
     def items(self) -> _containers.RepeatedCompositeFieldContainer[Global___WaitingItem]:
         """If a queue was requested: its next items, in order."""
@@ -1045,10 +1056,11 @@ class GroupState(_message.Message):
         running: _builtins.int = ...,
         queued: _builtins.int = ...,
         cancelled: _builtins.int = ...,
+        standby_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "cancelled", b"cancelled", "closed", b"closed", "done", b"done", "failed", b"failed", "fire", b"fire", "items", b"items", "known", b"known", "name", b"name", "open", b"open", "queued", b"queued", "rejected", b"rejected", "round", b"round", "running", b"running", "through", b"through"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "cancelled", b"cancelled", "closed", b"closed", "done", b"done", "failed", b"failed", "fire", b"fire", "items", b"items", "known", b"known", "name", b"name", "open", b"open", "queued", b"queued", "rejected", b"rejected", "round", b"round", "running", b"running", "standby_index", b"standby_index", "through", b"through"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

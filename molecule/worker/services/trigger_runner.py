@@ -3,7 +3,8 @@
 A trigger that fails is restarted after a delay.
 
 Invariant: a submission counts as done only when it is committed, and a rejection for a stale
-fencing token stops the trigger on this worker.
+fencing token stops the trigger on this worker. In protected mode, a trigger learns of a commit only
+when the standby has it, so no trigger can release its input earlier.
 """
 
 import asyncio
@@ -67,6 +68,8 @@ _PAUSE_S: Final = 0.5
 _RESTART_S: Final = 5.0
 _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
+_INTERNAL_TRIGGERS: Final = frozenset({"queue", "schedule", "site"})
+"""The triggers that read only the cluster's own state, and so have no input to release."""
 _CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
 
 
@@ -85,6 +88,7 @@ class TriggerRunner(TriggerContext):
     stamper: Stamper
     _process_stamper: ProcessStamper | None = None
     _keeps_field_order = False
+    _has_external_source = True
 
     def __init__(self, order: w.RunTrigger, services: Services) -> None:
         self._order = order
@@ -149,6 +153,7 @@ class TriggerRunner(TriggerContext):
                 backoff.check()
             self.stamper = self._process_stamper = opened.process.stamper
             self._keeps_field_order = node.keeps_field_order
+            self._has_external_source = node.type not in _INTERNAL_TRIGGERS
             self.tables = opened.process.tables
             self.destinations = _destinations(opened)
             try:
@@ -564,9 +569,26 @@ class TriggerRunner(TriggerContext):
             again.CopyFrom(message)
             answer = await self._calls.call(again)
             if answer.done or (answer.definite and answer.code in passing):
+                index = answer.standby_index or answer.group.standby_index
+                if index and self._has_external_source:
+                    await self._wait_for_standby(index)
                 return answer
             if answer.definite and answer.code in _PERMANENT_CODES:
                 _raise_rejection(answer.code, answer.message)
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _wait_for_standby(self, index: int) -> None:
+        ask, has_warned = w.StandbyAsk(input_index=index), False
+        while not (answer := await self._calls.call(w.FromWorker(standby_ask=ask))).standby.stored:
+            if answer.done and not has_warned:
+                has_warned = True
+                self.health.record_warning(
+                    "protected mode leaves input at its source until the standby has caught up; "
+                    "see `molecule standby status`",
+                    now_ms=self.now_ms(),
+                )
+            self.health.record_progress(now_ms=self.now_ms())
+            self._restart_watch(idle_s=_PAUSE_S)
             await asyncio.sleep(_PAUSE_S)
 
 

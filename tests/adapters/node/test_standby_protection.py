@@ -2,15 +2,18 @@
 
 import asyncio
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from molecule.cli.client.polling import poll_until
 from molecule.cluster.rules import standby_protection
 from molecule.config import Limits
-from molecule.model.errors import Conflict, NoLeader
+from molecule.model.errors import Conflict, NoLeader, OutcomeUnknown
 from molecule.node.leader import standby_barrier
+from molecule.node.standby.document_confirmation import DocumentConfirmation
 from molecule.node.standby.protection_api import next_mode
+from molecule.node.workers.request_handler import WorkerStateReader
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.one_node import one_node
@@ -124,3 +127,40 @@ def test_an_unreachable_standby_limits_the_changes_of_mode(current, wanted, forc
             next_mode(current, wanted, **cut_off)
     else:
         assert next_mode(current, wanted, **cut_off) == result
+
+
+async def test_input_is_acknowledged_only_when_the_standby_has_it_or_protection_ends(tmp_path):
+    async with one_node(tmp_path) as node:
+        standby = Standby(node)
+        reader = WorkerStateReader(lambda: node.state, lambda: asyncio.sleep(0))
+        assert not (await reader.group("file")).standby_index
+        await set_mode(node, "on")
+        ask, index = standby.barrier.ask, (await reader.group("file")).standby_index
+        await standby_barrier.confirm_input(ask, index, within_s=60)
+        assert standby.asked == [node.state.index]
+        with pytest.raises(NoLeader):
+            await ask(w.StandbyAsk(input_index=index + 1))
+
+        standby.is_reachable = False
+        with pytest.raises(OutcomeUnknown, match="same idempotency key"):
+            await standby_barrier.confirm_input(ask, index, within_s=0.05)
+        await set_mode(node, "suspended")
+        await standby_barrier.confirm_input(ask, index, within_s=60)
+
+
+async def test_input_waits_for_its_documents_on_a_majority_of_the_standby():
+    state = Replica().state
+    state.documents["input"] = SimpleNamespace(since_index=5)
+    state.documents["later"] = SimpleNamespace(since_index=6)
+    stored = {"s1": {"input"}, "s2": set(), "s3": set()}
+
+    async def has_all(replica, digests):
+        return stored[replica].issuperset(digests)
+
+    documents = DocumentConfirmation(
+        state=lambda: state, standby=lambda: list(stored), has_all=has_all
+    )
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(documents.until_stored(5), 0.1)
+    stored["s3"].add("input")
+    await asyncio.wait_for(documents.until_stored(5), 60)

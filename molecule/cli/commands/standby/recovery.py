@@ -50,6 +50,10 @@ def _consequences(report: Mapping[str, Any]) -> Iterator[str]:
             "protected mode was on, so no `once` effect is repeated and callers can safely retry, "
             "unless `standby protect off --force` was run on the old primary after that time"
         )
+        yield (
+            "stop the old primary if it still runs, because it accepts requests and holds "
+            "unacknowledged messages until it is fenced"
+        )
     else:
         yield (
             "protected mode was not in effect: stop the old primary if it still runs, because it "

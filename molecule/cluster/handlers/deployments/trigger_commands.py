@@ -10,6 +10,7 @@ from typing import Final
 from molecule.cluster.handlers.administration import override_commands
 from molecule.cluster.handlers.deployments.deployment_commands import unassign_trigger
 from molecule.cluster.lifecycle import deadline_breaches
+from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.executions import fencing, step_records
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState, Group, TriggerAssignment
@@ -67,6 +68,7 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
     return Applied(state.token_last)
 
 
+@standby_protection.accepts_input
 def record_group(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> Outcome:
     """Record how far a trigger has read an event with many records, such as a file.
 

@@ -13,6 +13,7 @@ from typing import Final
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.handlers.executions import dead_letter_commands
 from molecule.cluster.lifecycle import compensation, dedup_window, transitions
+from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import document_refs, item_queues, retention
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -53,6 +54,7 @@ with a child execution's id, or with the name under which another object stores 
 _RESERVED_ID_CHARACTERS: Final = frozenset({part_ids.SEPARATOR, "/"})
 
 
+@standby_protection.accepts_input
 def submit_external(
     state: ClusterState, command: wire.SubmitExecution, changes: Changes
 ) -> Outcome:

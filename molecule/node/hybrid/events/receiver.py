@@ -7,6 +7,7 @@ from typing import Final
 import structlog
 from pydantic import ValidationError
 
+from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import site_event_streams
 from molecule.cluster.state.cluster_state import Deployment
 from molecule.cluster.state.records.queue_item import QueueName
@@ -18,6 +19,7 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.hybrid.events import batches
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.node.hybrid.link import site_encryption
+from molecule.node.leader.standby_barrier import confirm_input
 from molecule.node.replication import rejections
 
 _log = structlog.get_logger()
@@ -84,6 +86,9 @@ class EventReceiver:
                 process=batch.process,
                 missing=receipt.missing,
             )
+        if standby_protection.holds_input(context.state()):
+            within_s = context.config.limits.standby_wait_ms_max / 1000
+            await confirm_input(context.ask_standby, result.index, within_s=within_s)
         return receipt
 
     async def _senders_of(self, deployment: Deployment) -> Sequence[str]:
