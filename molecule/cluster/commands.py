@@ -156,6 +156,7 @@ def _drain_senders(command: wire.DrainNode) -> Sender:
 def _submission_senders(command: wire.SubmitExecution) -> Sender:
     # A redrive resolves a dead letter, so it is an operator action whatever the actor is.
     is_from_api = command.actor.kind in _API_ACTORS or command.HasField("redrive")
+    is_from_api = is_from_api or command.HasField("imported")
     return Sender.MEMBER if is_from_api else Sender.ANY_NODE
 
 

@@ -490,7 +490,7 @@ class Runtime:
         )
         self._links.register(self._server)
         self._documents.register(self._server, access)
-        self._recovery.register(self._server, access, opened.store)
+        self._recovery.register(self._server, access, opened.store, self._submitter)
         serve_leader_calls(self._server, calls, access)
         self._server.register(
             add_PeerServicer_to_server,

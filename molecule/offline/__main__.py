@@ -21,6 +21,7 @@ from molecule.offline import (
     replica_reader,
     restore,
     restore_plan,
+    standby_import,
     standby_rejoin,
     survivor_recovery,
     wrap_key,
@@ -107,6 +108,11 @@ async def _rejoin(request: Request) -> dict[str, Any]:
     return await standby_rejoin.rejoin(NodeConfig.model_validate_json(request["config"]))
 
 
+async def _import(request: Request) -> dict[str, Any]:
+    config = NodeConfig.model_validate_json(request["config"])
+    return await standby_import.import_executions(config, completed=request["completed"])
+
+
 async def _wrap_key(request: Request) -> dict[str, Any]:
     config = NodeConfig.model_validate_json(request["config"])
     return wrap_key.write_wrapped_keys(config, Path(request["out"]), is_new=request["new"])
@@ -120,6 +126,7 @@ _OPERATIONS: Final[Mapping[str, Callable[[Request], Awaitable[dict[str, Any]]]]]
     "plan-restore": _plan_restore,
     "recover": _recover,
     "rejoin": _rejoin,
+    "import": _import,
     "wrap-key": _wrap_key,
 }
 

@@ -11,7 +11,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -27,6 +27,7 @@ from molecule.raft.runtime.data_directory import CURRENT, GENERATIONS
 from molecule.raft.runtime.identity_file import Identity
 from molecule.storage import schema
 from molecule.storage.row_encryption import snapshot_rows
+from molecule.wire.v1.commands_pb2 import Payload
 
 _STATE: Final = "state.db"
 _READ_ATTEMPTS: Final = 3
@@ -77,6 +78,8 @@ class StoredReplica:
     machine: StateMachine
     unflushed_history: tuple[HistoryRow, ...] = ()
     """The executions that finished in entries which the state file does not include."""
+    unflushed_inputs: Mapping[str, Payload | None] = field(default_factory=dict)
+    """The inputs that those entries stored or deleted, by execution."""
 
     @property
     def configuration(self) -> Configuration:
@@ -157,12 +160,15 @@ def _read_once(folder: Path, cipher: StorageCipher) -> StoredReplica:
             f"journal starts: restore {_STATE}, or inspect another voter"
         )
     history: list[HistoryRow] = []
+    inputs: dict[str, Payload | None] = {}
     for index in range(machine.index + 1, journal.last_index + 1):
         term, entry = journal.entry(index)
         # Entries that are not state machine commands still advance the log index.
         data = entry[1:] if entry[:1] == memory_log.COMMAND else b""
-        history += machine.apply_entry(index, term, data).changes.history
-    return StoredReplica(identity, journal, machine, tuple(history))
+        changes = machine.apply_entry(index, term, data).changes
+        history += changes.history
+        inputs |= {row.owner: row.payload for row in changes.payloads if row.slot == "input"}
+    return StoredReplica(identity, journal, machine, tuple(history), inputs)
 
 
 def _load_machine(state_file: Path, cipher: StorageCipher) -> StateMachine:

@@ -37,7 +37,7 @@ from molecule.storage.documents.store import DocumentStore
 from molecule.vault.vault import open_storage_key
 from molecule.wire.v1.standby_recovery_pb2 import ReplicaReport
 
-_REPORT: Final = "unreplicated.json"
+REPORT: Final = "unreplicated.json"
 _DOCUMENTS: Final = "documents"
 _MOVED: Final = (CURRENT, GENERATIONS, _DOCUMENTS, KEY_FILE, members_file.FILE, identity_file.FILE)
 _CALL_S: Final = 5.0
@@ -67,7 +67,7 @@ async def rejoin(config: NodeConfig) -> dict[str, Any]:
             os.close(lock)
         (Path(config.data) / fence_files.FENCED).unlink()
         sync_directory(Path(config.data))
-    return dict(orjson.loads((_aside(config, marker) / _REPORT).read_bytes()))
+    return dict(orjson.loads((old_data_folder(config, marker) / REPORT).read_bytes()))
 
 
 async def _prepare(
@@ -79,7 +79,7 @@ async def _prepare(
         return earlier
     replica = await replica_reader.read(folder, open_storage_key(config))
     peers = replica.configuration.addresses | (earlier.peers if earlier else {})
-    leader = await _find_leader(client, peers)
+    leader = await find_leader(client, peers)
     generation, members = leader.generation, configuration_in(leader)
     if replica.identity.birth not in (former.birth for former in generation.promotion.former):
         if earlier is not None and earlier.generation == leader.raft_generation:
@@ -101,12 +101,12 @@ async def _prepare(
             raise Unavailable(f"{leader.leader} stopped responding: repeat the command")
         report = {
             "node": config.id,
-            "old_data": str(_aside(config, marker)),
+            "old_data": str(old_data_folder(config, marker)),
             "documents_returned": await _return_documents(config, channels, replica, leader),
             "unreplicated": [each for each in accepted if each["id"] not in reply.known],
         }
-        make_directory(_aside(config, marker))
-        replace_file(_aside(config, marker) / _REPORT, orjson.dumps(report))
+        make_directory(old_data_folder(config, marker))
+        replace_file(old_data_folder(config, marker) / REPORT, orjson.dumps(report))
         fence_files.write(config, fence_files.FENCED, marker)
         fence_files.write(config, fence_files.REJOINED, marker)
     finally:
@@ -114,7 +114,7 @@ async def _prepare(
     return marker
 
 
-async def _find_leader(client: RecoveryClient, peers: dict[str, str]) -> ReplicaReport:
+async def find_leader(client: RecoveryClient, peers: dict[str, str]) -> ReplicaReport:
     """Return the report of the newest replica that is in contact with a leader."""
     reports = (await client.inspect(peers)).values()
     newest = max(
@@ -152,6 +152,16 @@ async def _lock(folder: Path) -> int:
         await asyncio.sleep(0.1)
 
 
+async def open_documents(config: NodeConfig, replica: StoredReplica) -> DocumentStore:
+    """Open the document store of a data directory that no node is using."""
+    return await DocumentStore.open(
+        Path(config.data) / _DOCUMENTS,
+        limits=config.limits,
+        clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+        cipher=replica.journal.cipher,
+    )
+
+
 async def _return_documents(
     config: NodeConfig, channels: PeerChannels, replica: StoredReplica, leader: ReplicaReport
 ) -> int:
@@ -163,12 +173,7 @@ async def _return_documents(
         limits=limits,
         cipher=cipher,
     )
-    store = await DocumentStore.open(
-        Path(config.data) / _DOCUMENTS,
-        limits=limits,
-        clock_ms=lambda: cluster_clock.boottime_us() // 1000,
-        cipher=cipher,
-    )
+    store = await open_documents(config, replica)
     returned = 0
     try:
         while True:
@@ -184,13 +189,14 @@ async def _return_documents(
         await store.close()
 
 
-def _aside(config: NodeConfig, marker: fence_files.Marker) -> Path:
+def old_data_folder(config: NodeConfig, marker: fence_files.Marker) -> Path:
+    """Return the folder to which a rejoin moves the node's data."""
     # The data directory may be a mount point, so the old data must stay inside it.
     return Path(config.data) / f"fenced-{marker.generation}"
 
 
 def _set_aside(config: NodeConfig, marker: fence_files.Marker) -> None:
-    folder, aside = Path(config.data), _aside(config, marker)
+    folder, aside = Path(config.data), old_data_folder(config, marker)
     for name in _MOVED:
         if (folder / name).exists() and not (aside / name).exists():
             (folder / name).rename(aside / name)

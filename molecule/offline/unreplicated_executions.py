@@ -23,12 +23,20 @@ _PAGE: Final = 100
 async def accepted_since(
     config: NodeConfig, replica: StoredReplica, from_ms: int
 ) -> list[dict[str, Any]]:
+    """Summarize the executions accepted at or after `from_ms`, oldest first."""
+    views = await views_since(config, replica, from_ms)
+    return [{name: view.get(name) for name in _FIELDS} for view in views]
+
+
+async def views_since(
+    config: NodeConfig, replica: StoredReplica, from_ms: int
+) -> list[Mapping[str, Any]]:
     """Return the active and finished executions accepted at or after `from_ms`, oldest first."""
-    selected: dict[str, dict[str, Any]] = {}
+    selected: dict[str, Mapping[str, Any]] = {}
 
     def consider(view: Mapping[str, Any]) -> None:
         if view["accepted_at_ms"] >= from_ms and not view.get("part_of"):
-            selected[view["id"]] = {name: view.get(name) for name in _FIELDS}
+            selected[view["id"]] = view
 
     store = await StateStore.open(
         replica_reader.active_state_file(Path(config.data)),
@@ -48,5 +56,11 @@ async def accepted_since(
     for finished in replica.unflushed_history:
         consider(finished.view)
     for execution in replica.machine.state.executions.values():
-        consider(execution_view(replica.machine.state, execution))
-    return sorted(selected.values(), key=lambda each: (each["accepted_at_ms"], each["id"]))
+        view = execution_view(replica.machine.state, execution)
+        consider(
+            view | {"serial": execution.accepted_serial, "is_cancelled": execution.is_cancelled}
+        )
+    return sorted(
+        selected.values(),
+        key=lambda each: (each["accepted_at_ms"], each.get("serial", 0), each["id"]),
+    )

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 from molecule.model.errors import MoleculeError
 from molecule.rpc import errors
 from molecule.rpc.peer_channels import PeerChannels
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import standby_recovery_pb2 as wire
 from molecule.wire.v1.standby_recovery_pb2_grpc import StandbyRecoveryStub
 
@@ -42,6 +43,15 @@ class RecoveryClient:
         """Fence those of the replicas that are reachable and belong to an earlier generation."""
         request = wire.FenceRequest(generation=generation)
         await self._each(nodes, lambda stub: stub.Fence(request, timeout=self._within_s))
+
+    async def import_execution(
+        self, node: str, address: str, submission: c.SubmitExecution
+    ) -> wire.ImportReply:
+        """Submit an execution of the replaced primary. Raises `MoleculeError`."""
+        stub = StandbyRecoveryStub(self._channels.channel_to(node, address))
+        with errors.translate_errors():
+            reply: wire.ImportReply = await stub.ImportExecution(submission, timeout=self._within_s)
+        return reply
 
     async def _each(
         self, nodes: _Addresses, call: Callable[[Any], Awaitable[_Reply]]

@@ -23,6 +23,15 @@ async def becomes_fenced(cluster: TwoLocations, node: str) -> None:
     await wait_for(check, f"{node} to be fenced", MOVED_WITHIN_S, lambda: cluster.log(node))
 
 
+async def import_outcomes(cluster: TwoLocations, *options: str) -> list[str]:
+    config = str(cluster.place("n1").config)
+    done = await cluster.molecule(
+        "standby", "import", "-o", "json", "--config", config, *options, at="s1"
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return [each["outcome"] for each in json.loads(done.stdout)["executions"]]
+
+
 async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
     async with TwoLocations(tmp_path, primary=1, standby=1) as cluster:
         await cluster.recorder.start()
@@ -44,6 +53,7 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
         await cluster.becomes(
             lost, lambda shown: shown["reason"] == "standby", what="waiting", at="n1"
         )
+        stranded = await cluster.accepted("once", "pay.stranded", at="n1", text=LARGE + "!")
         promoted = await cluster.molecule("standby", "promote", "-o", "json", at="s1")
         assert promoted.returncode == 0, promoted.stderr
         report = StandbyPromotion(**json.loads(promoted.stdout))
@@ -63,13 +73,54 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
         rejoin = ("standby", "rejoin", "-o", "json", "--config", *configs)
         rejoined = await cluster.molecule(*rejoin, at="s1")
         assert rejoined.returncode == 0, rejoined.stderr
-        (unseen,) = json.loads(rejoined.stdout)["unreplicated"]
+        unseen, _ = json.loads(rejoined.stdout)["unreplicated"]
         assert (unseen["id"], unseen["idempotency_key"]) == (lost, "pay.lost")
         await cluster.wait_until_standby(PRIMARY)
         assert (await cluster.molecule(*rejoin, at="s1")).stdout == rejoined.stdout
+        assert await import_outcomes(cluster) == ["present", "imported"]
+        await cluster.all_completed([stranded], at="s1")
+        assert await import_outcomes(cluster) == ["present", "present"]
+        assert await cluster.accepted("once", "pay.stranded", at="s1", text=LARGE + "!") == stranded
 
         await start_switchover(cluster, PRIMARY)
         await status_becomes(cluster, active=PRIMARY, switchover="")
         await cluster.all_completed([await cluster.accepted("once", "pay.back", at="n1")])
-        assert list(cluster.recorder.counts("pay").values()) == [1] * 4
+        assert list(cluster.recorder.counts("pay").values()) == [1] * 5
         assert not cluster.recorder.questions
+
+
+async def test_callers_wait_for_the_standby_and_an_import_repeats_no_effect(tmp_path: Path) -> None:
+    settings = {"limits": {"standby_caller_wait_ms_max": 3_000}}
+    protection = "/api/v1/standby/protection"
+    async with TwoLocations(tmp_path, primary=1, standby=1, settings=settings) as cluster:
+        await cluster.recorder.start()
+        await cluster.fragile.start()
+        await cluster.apply()
+        await retry_until_success(lambda: cluster.post(protection, {"mode": "on"}, at="n1"))
+        await cluster.all_completed(
+            [await cluster.accepted("once", "pay.before", at="n1", text=LARGE)], at="s1"
+        )
+
+        cluster.cut_locations()
+        unconfirmed = await cluster.submit("once", "pay.lost", at="n1")
+        assert unconfirmed.json()["code"] == "outcome_unknown"
+        await retry_until_success(
+            lambda: cluster.post(protection, {"mode": "off", "force": True}, at="n1")
+        )
+        lost = await cluster.accepted("once", "pay.lost", at="n1")
+        await cluster.all_completed([lost], at="n1")
+        await retry_until_success(lambda: cluster.post(PROMOTE, {"unprotected": True}, at="s1"))
+
+        cluster.heal()
+        await becomes_fenced(cluster, "n1")
+        await cluster.molecule(
+            "standby", "rejoin", "--config", str(cluster.place("n1").config), at="s1"
+        )
+        await cluster.wait_until_standby(PRIMARY)
+        assert await import_outcomes(cluster) == ["skipped"]
+        assert await import_outcomes(cluster, "--completed") == ["imported"]
+        await cluster.becomes(
+            lost, lambda shown: shown["state"] in ("COMPLETED", "IN_DOUBT"), what="checked", at="s1"
+        )
+        assert await cluster.accepted("once", "pay.lost", at="s1") == lost
+        assert list(cluster.recorder.counts("pay").values()) == [1, 1]

@@ -216,10 +216,10 @@ def recover(
     _print_next_steps(config, node_config)
 
 
-def run_on_node_data(operation: str, config: Path) -> dict[str, Any]:
-    """Run an offline operation that needs only a node's configuration file."""
+def run_on_node_data(operation: str, config: Path, **options: object) -> dict[str, Any]:
+    """Run an offline operation on the node that a configuration file describes."""
     node_config = _load_config(config)
-    request = {"config": node_config.model_dump_json()}
+    request = {"config": node_config.model_dump_json(), **options}
     return _run_as_data_owner(node_config, lambda: run_offline(operation, request))
 
 

@@ -68,6 +68,7 @@ FIELDS: Final[dict[str, int]] = {
     "EndAttempt.sent_to": 7,
     "VolatileRecord.sent_to": 7,
     "SubmitExecution.token_owner": 8,
+    "SubmitExecution.imported": 10,
     "SubmitExecution.has_waiting_caller": 10,
     "RecordCalls.outage": 10,
     "ReleaseProcess.verify_for_ms": 8,

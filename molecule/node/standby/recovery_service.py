@@ -2,21 +2,26 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
+from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.restore import generation_row
-from molecule.model.errors import Forbidden
+from molecule.model.errors import Conflict, Forbidden
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.standby.fencing import Fencing
+from molecule.node.submission.submitter import Submitter
 from molecule.raft.model import configuration
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc import identity
 from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import standby_recovery_pb2 as wire
 from molecule.wire.v1.standby_recovery_pb2_grpc import StandbyRecoveryServicer
+
+_COMMIT_S: Final = 10.0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,6 +33,7 @@ class RecoveryService(StandbyRecoveryServicer):
     store: StateStore
     access: PeerAccess
     fencing: Fencing
+    submitter: Submitter
 
     async def Inspect(self, request: wire.InspectRequest, _context: Any) -> wire.ReplicaReport:  # noqa: N802
         """Describe this replica."""
@@ -70,6 +76,20 @@ class RecoveryService(StandbyRecoveryServicer):
         if self.driver.is_formed and request.generation > self.driver.takeover_status().generation:
             self.fencing.fence(request.generation)
         return wire.FenceReply()
+
+    async def ImportExecution(self, request: c.SubmitExecution, _context: Any) -> wire.ImportReply:  # noqa: N802
+        """Accept an execution that only the replaced primary had, unless it is already known."""
+        self._require_member()
+        if self.state().rules_version < imported_executions.RULES:
+            raise Conflict("an import needs rules version 10: run `molecule upgrade finalize`")
+        if await self._knows(ExecutionId(request.execution)):
+            return wire.ImportReply(present_as=request.execution)
+        result = await self.submitter.commit(request, within_s=_COMMIT_S)
+        if result.refusal is None:
+            return wire.ImportReply(present_as=result.execution if result.repeated_key else "")
+        if result.refusal.retryable:
+            raise result.refusal
+        return wire.ImportReply(refusal=result.refusal.message)
 
     def _require_member(self) -> None:
         caller = identity.caller()

@@ -9,6 +9,7 @@ from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.standby.fencing import Fencing
 from molecule.node.standby.promotion import StandbyPromoter
 from molecule.node.standby.recovery_service import RecoveryService
+from molecule.node.submission.submitter import Submitter
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
@@ -46,7 +47,9 @@ class RecoveryComponents:
             on_restart=on_restart,
         )
 
-    def register(self, server: PeerServer, access: PeerAccess, store: StateStore) -> None:
+    def register(
+        self, server: PeerServer, access: PeerAccess, store: StateStore, submitter: Submitter
+    ) -> None:
         """Serve the other replicas' calls."""
         service = RecoveryService(
             driver=self._driver,
@@ -54,5 +57,6 @@ class RecoveryComponents:
             store=store,
             access=access,
             fencing=self.fencing,
+            submitter=submitter,
         )
         server.register(add_StandbyRecoveryServicer_to_server, service)

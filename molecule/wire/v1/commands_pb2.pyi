@@ -2373,6 +2373,7 @@ class SubmitExecution(_message.Message):
     MORE_ITEMS_FIELD_NUMBER: _builtins.int
     RUNNING_SINCE_MS_FIELD_NUMBER: _builtins.int
     REPAIR_FIELD_NUMBER: _builtins.int
+    IMPORTED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     idempotency_key: _builtins.str
     body_digest: _builtins.str
@@ -2447,6 +2448,10 @@ class SubmitExecution(_message.Message):
     def repair(self) -> Global___Repair:
         """Set if the execution repairs another one."""
 
+    @_builtins.property
+    def imported(self) -> Global___ImportedExecution:
+        """Set if a replaced primary accepted this execution first."""
+
     def __init__(
         self,
         *,
@@ -2481,14 +2486,38 @@ class SubmitExecution(_message.Message):
         more_items: _abc.Iterable[_builtins.int] | None = ...,
         running_since_ms: _builtins.int = ...,
         repair: Global___Repair | None = ...,
+        imported: Global___ImportedExecution | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive", "repair", b"repair", "resume", b"resume"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "imported", b"imported", "input", b"input", "item", b"item", "redrive", b"redrive", "repair", b"repair", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "repair", b"repair", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "hint", b"hint", "idempotency_key", b"idempotency_key", "imported", b"imported", "input", b"input", "item", b"item", "more_items", b"more_items", "names_event", b"names_event", "next_through", b"next_through", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "repair", b"repair", "rerun_failed_before_ms", b"rerun_failed_before_ms", "resume", b"resume", "running_since_ms", b"running_since_ms", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___SubmitExecution: _TypeAlias = SubmitExecution  # noqa: Y015
+
+@_typing.final
+class ImportedExecution(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    BODY_FINGERPRINT_FIELD_NUMBER: _builtins.int
+    MAY_HAVE_RUN_FIELD_NUMBER: _builtins.int
+    body_fingerprint: _builtins.bytes
+    """Replaces `body_digest`, of which a replica keeps only this."""
+    may_have_run: _builtins.bool
+    def __init__(
+        self,
+        *,
+        body_fingerprint: _builtins.bytes = ...,
+        may_have_run: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_fingerprint", b"body_fingerprint", "may_have_run", b"may_have_run"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ImportedExecution: _TypeAlias = ImportedExecution  # noqa: Y015
 
 @_typing.final
 class SubmitCompleted(_message.Message):

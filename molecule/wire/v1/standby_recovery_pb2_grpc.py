@@ -3,6 +3,7 @@
 import grpc
 import warnings
 
+from molecule.wire.v1 import commands_pb2 as molecule_dot_wire_dot_v1_dot_commands__pb2
 from molecule.wire.v1 import standby_recovery_pb2 as molecule_dot_wire_dot_v1_dot_standby__recovery__pb2
 
 GRPC_GENERATED_VERSION = '1.85.1'
@@ -54,6 +55,11 @@ class StandbyRecoveryStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceRequest.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceReply.FromString,
                 _registered_method=True)
+        self.ImportExecution = channel.unary_unary(
+                '/molecule.wire.v1.StandbyRecovery/ImportExecution',
+                request_serializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
+                _registered_method=True)
 
 
 class StandbyRecoveryServicer:
@@ -87,6 +93,13 @@ class StandbyRecoveryServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ImportExecution(self, request, context):
+        """Accepts an execution that only the replaced primary had. This call needs a leader.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_StandbyRecoveryServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -109,6 +122,11 @@ def add_StandbyRecoveryServicer_to_server(servicer, server):
                     servicer.Fence,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceRequest.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceReply.SerializeToString,
+            ),
+            'ImportExecution': grpc.unary_unary_rpc_method_handler(
+                    servicer.ImportExecution,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -219,6 +237,33 @@ class StandbyRecovery:
             '/molecule.wire.v1.StandbyRecovery/Fence',
             molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceRequest.SerializeToString,
             molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.FenceReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ImportExecution(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.StandbyRecovery/ImportExecution',
+            molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -5,6 +5,7 @@ Calls between replicas that promote the standby and fence the former primary. Th
 
 from collections import abc as _abc
 from grpc import aio as _aio
+from molecule.wire.v1 import commands_pb2 as _commands_pb2
 from molecule.wire.v1 import standby_recovery_pb2 as _standby_recovery_pb2
 import abc as _abc_1
 import grpc as _grpc
@@ -39,6 +40,8 @@ class StandbyRecoveryStub:
     """Makes the replica with the most advanced log append the promotion and start an election."""
     Fence: _grpc.UnaryUnaryMultiCallable[_standby_recovery_pb2.FenceRequest, _standby_recovery_pb2.FenceReply]
     """Stops a replica of an earlier generation."""
+    ImportExecution: _grpc.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]
+    """Accepts an execution that only the replaced primary had. This call needs a leader."""
 
 @_typing.type_check_only
 class StandbyRecoveryAsyncStub(StandbyRecoveryStub):
@@ -51,6 +54,8 @@ class StandbyRecoveryAsyncStub(StandbyRecoveryStub):
     """Makes the replica with the most advanced log append the promotion and start an election."""
     Fence: _aio.UnaryUnaryMultiCallable[_standby_recovery_pb2.FenceRequest, _standby_recovery_pb2.FenceReply]  # type: ignore[assignment]
     """Stops a replica of an earlier generation."""
+    ImportExecution: _aio.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]  # type: ignore[assignment]
+    """Accepts an execution that only the replaced primary had. This call needs a leader."""
 
 class StandbyRecoveryServicer(metaclass=_abc_1.ABCMeta):
     @_abc_1.abstractmethod
@@ -84,5 +89,13 @@ class StandbyRecoveryServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_standby_recovery_pb2.FenceReply, _abc.Awaitable[_standby_recovery_pb2.FenceReply]]:
         """Stops a replica of an earlier generation."""
+
+    @_abc_1.abstractmethod
+    def ImportExecution(
+        self,
+        request: _commands_pb2.SubmitExecution,
+        context: _ServicerContext,
+    ) -> _typing.Union[_standby_recovery_pb2.ImportReply, _abc.Awaitable[_standby_recovery_pb2.ImportReply]]:
+        """Accepts an execution that only the replaced primary had. This call needs a leader."""
 
 def add_StandbyRecoveryServicer_to_server(servicer: StandbyRecoveryServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -68,7 +68,7 @@ _PAUSE_S: Final = 0.5
 _RESTART_S: Final = 5.0
 _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
-_INTERNAL_TRIGGERS: Final = frozenset({"queue", "schedule", "site"})
+_INTERNAL_TRIGGERS: Final = frozenset({"process", "queue", "schedule", "site"})
 """The triggers that read only the cluster's own state, and so have no input to release."""
 _CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
 

@@ -61,6 +61,7 @@ class Standby(RecoveryClient):
             store=None,
             access=SimpleNamespace(require_member=_allow),
             fencing=None,
+            submitter=None,
         )
         self._promoter = StandbyPromoter(
             config=SimpleNamespace(id=name, location=location, limits=limits),

@@ -16,6 +16,7 @@ from molecule.client import routes
 app = App(name="standby", help="Monitor the standby location, and move the cluster to it.")
 app.command(standby_recovery.promote)
 app.command(standby_recovery.rejoin)
+app.command(standby_recovery.import_executions, name="import")
 
 _POLL_S: Final = 0.25
 

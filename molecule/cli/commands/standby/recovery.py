@@ -1,5 +1,6 @@
-"""`molecule standby promote` and `rejoin`, for use after the primary location is lost."""
+"""`molecule standby promote`, `rejoin` and `import`, for use after the primary location is lost."""
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final
@@ -7,6 +8,7 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.client import output
+from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
 
@@ -114,6 +116,8 @@ def rejoin(
     output.print_status(
         f"the promoted cluster never received {output.pluralize(len(unreplicated), 'execution')}"
     )
+    if unreplicated:
+        output.print_status("to run them, use: molecule standby import --config FILE")
     for report in reports:
         output.print_status(
             f"{report['node']} joins as soon as it runs; its old data and the full list are in "
@@ -123,4 +127,34 @@ def rejoin(
         output.print_status(
             f"returned {output.pluralize(returned, 'missing document')}; resume the held "
             "executions with `molecule execution release`"
+        )
+
+
+def import_executions(
+    *,
+    config: Annotated[Path, Parameter(help="The configuration file of a node that has rejoined.")],
+    completed: Annotated[
+        bool, Parameter(help="Also run the executions that completed on the old primary.")
+    ] = False,
+    form: output.OutputOption = "table",
+) -> None:
+    """Run the executions that only the old primary had, with their IDs and idempotency keys.
+
+    Run this on the host of a node that has rejoined. It is safe to repeat.
+    """
+    from molecule.cli.install import offline_commands
+
+    report = offline_commands.run_on_node_data("import", config, completed=completed)
+    executions = report["executions"]
+    if form != "table":
+        output.show(report, form=form)
+    elif executions:
+        output.print_table(executions, ("id", "process", "outcome", "detail"))
+    counts = Counter(each["outcome"] for each in executions)
+    outcomes = ("imported", "present", "skipped", "refused")
+    output.print_status(", ".join(f"{counts[outcome]} {outcome}" for outcome in outcomes))
+    if "interrupted" in report or counts["refused"]:
+        raise Failure(
+            "the import is incomplete; remove the cause and repeat the command",
+            why=report.get("interrupted", "the list gives the reason for each refusal"),
         )

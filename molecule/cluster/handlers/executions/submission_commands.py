@@ -22,6 +22,7 @@ from molecule.cluster.rules.executions import (
     dead_letter_resolution,
     event_reruns,
     fencing,
+    imported_executions,
     repairs,
     resume_points,
 )
@@ -36,7 +37,6 @@ from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, G
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_GROUP, Execution, ensure_progress
-from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.encoding.trace_context import unpack
@@ -139,8 +139,10 @@ def submit_execution(
         _inherit_key_position(state, execution, command)
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
-    if data_loss_window.flag_submission(state, execution, command, taken) or (
-        is_external and data_loss_window.flag_unknown_age(state, execution, command, changes)
+    if (
+        imported_executions.flag(state, execution, command, dedup_window.window_ms(state, version))
+        or data_loss_window.flag_submission(state, execution, command, taken)
+        or (is_external and data_loss_window.flag_unknown_age(state, execution, command, changes))
     ):
         facts |= data_loss_window.FACT
     event_reruns.on_accepted(state, execution, command, changes)
@@ -233,7 +235,7 @@ def _outcome_for_known_key(state: ClusterState, command: wire.SubmitExecution) -
     if execution_id is None:
         return None
     original = state.executions.get(execution_id) or state.ended[execution_id]
-    if original.body_digest != fingerprint(command.body_digest):
+    if original.body_digest != imported_executions.body_fingerprint(command):
         return Rejected("key_conflict", {"execution": original.id})
     if (successor := event_reruns.successor_outcome(state, original.id, command)) is not None:
         return successor
@@ -268,7 +270,7 @@ def _validate(
         return Rejected("unknown_environment")
     name = (command.environment, ProcessName(command.process))
     created_ms = dedup_window.key_created_ms(state, command.idempotency_key)
-    if created_ms is not None:
+    if created_ms is not None and not command.HasField("imported"):
         if dedup_window.is_too_old(state, name, version, command.idempotency_key, created_ms):
             return Rejected("too_old", {"made_at_ms": created_ms})
         # A key is remembered until its timestamp has passed, so limit how far ahead a wrong clock
@@ -355,7 +357,7 @@ def new_execution(
         process=version.process,
         version=version.id,
         idempotency_key=IdempotencyKey(command.idempotency_key),
-        body_digest=fingerprint(command.body_digest),
+        body_digest=imported_executions.body_fingerprint(command),
         concurrency_key=sys.intern(overlap_policy.effective_key(version, command)),
         group=group,
         origin=command.origin,

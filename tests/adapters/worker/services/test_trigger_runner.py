@@ -353,3 +353,18 @@ async def test_field_order_does_not_change_the_digest_of_a_submission() -> None:
     values = [payload.decode_documents(one.input.inline)[0].value for one in sent]
     assert list(map(list, values)) == [["a", "z"], ["z", "a"]]
     assert sent[0].body_digest == sent[1].body_digest
+
+
+@pytest.mark.parametrize("is_read", [False, True])
+async def test_a_trigger_learns_of_a_commit_only_when_the_standby_has_it(monkeypatch, is_read):
+    monkeypatch.setattr(trigger_runner, "_PAUSE_S", 0)
+    held = {"group": w.GroupState(standby_index=9)} if is_read else {"standby_index": 9}
+    heard = Heard(
+        w.CallAnswer(done=True, **held),
+        w.CallAnswer(done=True, standby=w.StandbyAnswer(stored=False)),
+        w.CallAnswer(code="no_leader"),
+        w.CallAnswer(done=True, standby=w.StandbyAnswer(stored=True)),
+    )
+    trigger = a_trigger(heard)
+    await (trigger.group("g1") if is_read else trigger.submit(submissions(1)))
+    assert [message.standby_ask.input_index for message in heard.said] == [0, 9, 9, 9]

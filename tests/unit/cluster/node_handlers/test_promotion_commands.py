@@ -99,3 +99,33 @@ def test_an_execution_without_its_document_is_held(error: str, state: str) -> No
 
     assert execution.state == state
     check(replica)
+
+
+@pytest.mark.parametrize(
+    ("protection", "may_have_run", "is_late", "is_verified"),
+    [
+        ("on", False, False, False),
+        ("on", True, False, True),
+        ("on", False, True, True),
+        ("off", False, False, True),
+    ],
+)
+def test_an_import_keeps_its_key_and_is_verified_if_it_may_have_run(
+    protection, may_have_run, is_late, is_verified
+) -> None:
+    old, replica = with_standby(protection), with_standby(protection)
+    accepted = old.submit("lost", idempotency_key=OLD_KEY, body_digest="order")
+    assert (standby_protection.INPUT_FACT in accepted.facts) == (protection == "on")
+    promote(replica)
+    replica.at_ms += replica.state.bounds.dedup_window_ms if is_late else 0
+    imported = wire.ImportedExecution(
+        body_fingerprint=old.execution("lost").body_digest, may_have_run=may_have_run
+    )
+    replica.submit("lost", idempotency_key=OLD_KEY, body_digest="", imported=imported)
+    assert ("lost" in verified(replica)) == is_verified
+    retry = replica.submit("retry", idempotency_key=OLD_KEY, body_digest="order")
+    assert retry.facts["execution"] == "lost"
+    assert retry.facts["repeated"]
+    assert (
+        reason(replica.submit("other", idempotency_key=OLD_KEY, body_digest="x")) == "key_conflict"
+    )
