@@ -75,16 +75,16 @@ test("a search for a business key shows the record's journey", async ({ page, op
   await expect(card).toContainText("Discarded");
 });
 
-test("a bulk retry clears only the failures that it showed", async ({ page, open, api }) => {
+test("a repair clears only the failures that it showed", async ({ page, open, api }) => {
   const fail = () => api("POST", "/executions?wait=30s", order(unique("SO"), { refuse_once: 410 }));
   const since = Date.now();
   const failed = await Promise.all([fail(), fail()]);
   await open("operator", `/failures?environment=staging&since=${since}`);
   const group = page.getByRole("row", { name: "http_410" });
-  await group.getByRole("button", { name: "Retry" }).click();
-  await expect(page.getByText("Exactly 2 executions")).toBeVisible();
+  await group.getByRole("button", { name: "Repair" }).click();
+  await expect(page.getByText("Exactly 2 failures")).toBeVisible();
   const late = await fail();
-  await page.getByRole("button", { name: "Retry 2 executions" }).click();
+  await page.getByRole("button", { name: "Repair 2 failures" }).click();
 
   const action = page.getByRole("row", { name: "http_410" }).first();
   await expect(action).toContainText("2 of 2 done");
@@ -92,12 +92,12 @@ test("a bulk retry clears only the failures that it showed", async ({ page, open
   for (const { execution } of failed) await expect(page.getByText(execution)).toBeVisible();
 
   await page.goto(`/failures?environment=staging&since=${since}`);
-  await group.getByRole("button", { name: "Retry" }).click();
-  await expect(page.getByText("Exactly 1 execution")).toBeVisible();
-  await page.getByRole("button", { name: "Retry 1 execution" }).click();
+  await group.getByRole("button", { name: "Repair" }).click();
+  await expect(page.getByText("Exactly 1 failure")).toBeVisible();
+  await page.getByRole("button", { name: "Repair 1 failure" }).click();
   await expect(action).toContainText("1 of 1 done");
   await page.goto(`/failures?environment=staging&process=fulfil-order&since=${since}`);
-  await expect(page.getByText("No failures to retry").or(page.getByRole("table"))).toBeVisible();
+  await expect(page.getByText("No failures to repair").or(page.getByRole("table"))).toBeVisible();
   await expect(group).toHaveCount(0);
 
   await page.goto(`/executions/${late.execution}`);

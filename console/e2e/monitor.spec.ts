@@ -6,7 +6,7 @@ test("the overview leads a viewer to what needs attention", async ({ page, open,
   await open("viewer", "/");
   const attention = page.getByRole("region", { name: "Needs attention" });
   await expect(attention.getByRole("heading")).toContainText("attention");
-  await expect(attention.getByRole("link", { name: /not yet retried/ })).toBeVisible();
+  await expect(attention.getByRole("link", { name: /not yet repaired/ })).toBeVisible();
   await expect(page.getByRole("img", { name: /Finished executions: [1-9]/ })).toBeVisible();
   await expect(page.getByRole("table", { name: "Busiest processes" })).toContainText(
     "fulfil-order",

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
-const ROOT = resolve(import.meta.dirname, "../..");
+export const ROOT = resolve(import.meta.dirname, "../..");
 export const PYTHON = resolve(ROOT, process.env.MOLECULE_VENV ?? ".venv", "bin/python");
 
 /** Start a Python module, and return its first line of output and a function that stops it. */

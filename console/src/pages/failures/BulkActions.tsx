@@ -6,13 +6,15 @@ import { usePages } from "@/api/paging";
 import { ExecutionLink, Guarded } from "@/pages/executions/cells";
 import { ActionButton, Badge, Button, Card, DataTable, Dialog, EmptyState, Time } from "@/ui";
 import type { Column } from "@/ui";
-import { formatCount, plural } from "@/ui/format";
+import { capitalize, formatCount, plural } from "@/ui/format";
 import { Paged } from "@/ui/Paged";
 import { BULK_ACTIONS, parseFilter } from "./bulk";
 import type { BulkAction } from "./bulk";
 import styles from "./failures.module.css";
 
 type Bulk = Schema<"BulkShape">;
+
+const DEAD_LETTER_ID = /^\d+\.\d+$/;
 
 function titleOf(bulk: Bulk): string {
   const { verb, noun } = BULK_ACTIONS[bulk.action as BulkAction];
@@ -77,11 +79,12 @@ function Controls({ bulk }: { bulk: Bulk }) {
 
 function Items({ bulk }: { bulk: Bulk }) {
   const target = { path: { bulk: bulk.id ?? "" }, query: { limit: 100 } };
-  const isExecution = BULK_ACTIONS[bulk.action as BulkAction].noun === "execution";
+  const { noun } = BULK_ACTIONS[bulk.action as BulkAction];
   const columns: Column<Schema<"BulkItem">>[] = [
     {
-      header: isExecution ? "Execution" : "Dead letter",
-      cell: ({ item }) => (isExecution ? <ExecutionLink id={item} /> : <code>{item}</code>),
+      header: capitalize(noun),
+      cell: ({ item }) =>
+        DEAD_LETTER_ID.test(item) ? <code>{item}</code> : <ExecutionLink id={item} />,
     },
     {
       header: "Outcome",
@@ -148,8 +151,8 @@ export function BulkActions() {
             columns={COLUMNS}
             empty={
               <EmptyState icon={Layers} title="No bulk actions yet">
-                When you retry a group of failures or redrive many dead letters, follow the progress
-                here. The cluster carries on even if you close this page or a node dies.
+                When you repair a group of failures or redrive many dead letters, follow the
+                progress here. The cluster carries on even if you close this page or a node dies.
               </EmptyState>
             }
           />

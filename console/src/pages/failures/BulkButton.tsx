@@ -8,11 +8,13 @@ import { READ_ONCE } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { ProcessName } from "@/pages/executions/cells";
 import { sentence } from "@/pages/executions/execution";
-import { ActionDialog, Button, Card, DataTable, Loaded, Notice, Select } from "@/ui";
+import { ActionDialog, Button, Card, Checkbox, DataTable, Loaded, Notice, Select } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
 import { formatCount, plural } from "@/ui/format";
 import { BULK_ACTIONS } from "./bulk";
 import type { BulkAction } from "./bulk";
+import { Consents } from "./Consents";
+import type { Consent } from "./Consents";
 
 const RATES = [
   { value: "", label: "As fast as possible" },
@@ -31,8 +33,10 @@ interface Props {
 }
 
 /** Show exactly what a bulk action would change, and then start it. */
-export function BulkButton(props: Props & { label: string } & Pick<ButtonProps, "small" | "icon">) {
-  const { label, small, icon, ...bulk } = props;
+export function BulkButton(
+  props: Props & { label: string } & Pick<ButtonProps, "small" | "icon" | "variant">,
+) {
+  const { label, small, icon, variant, ...bulk } = props;
   const can = useCan();
   const [isOpen, setOpen] = useState(false);
   const scope = { environment: bulk.filter.environment, process: bulk.filter.process };
@@ -41,7 +45,7 @@ export function BulkButton(props: Props & { label: string } & Pick<ButtonProps, 
     .find((need) => !can(need));
   return (
     <>
-      <Button {...{ small, icon }} need={missing} onClick={() => setOpen(true)}>
+      <Button {...{ small, icon, variant }} need={missing} onClick={() => setOpen(true)}>
         {label}
       </Button>
       {isOpen && <BulkDialog {...bulk} onClose={() => setOpen(false)} />}
@@ -54,19 +58,26 @@ function BulkDialog({ action, children, onClose, ...props }: Props & { onClose: 
   const [, navigate] = useLocation();
   const [id] = useState(() => `bulk-${crypto.randomUUID()}`);
   const [rate, setRate] = useState("");
+  const [consent, setConsent] = useState<Consent>({});
+  const [dismiss, setDismiss] = useState(false);
+  const isPlanned = ["repair", "retry", "redrive"].includes(action);
+  const options = dismiss ? { dismiss } : consent;
   // Items that appear while the dialog is open must not join the selection.
-  const [until] = useState(props.filter.until ?? "");
+  const [until] = useState(
+    () => props.filter.until || (props.filter.execution ? "" : String(Date.now())),
+  );
   const filter = Object.fromEntries(
     Object.entries({ ...props.filter, until }).filter(([, value]) => value),
   );
   const plan = useQuery({
-    queryKey: ["bulk-plan", action, filter],
-    queryFn: () => request("post", "/bulk-actions", { body: { action, filter, plan: true } }),
+    queryKey: ["bulk-plan", action, filter, options],
+    queryFn: () =>
+      request("post", "/bulk-actions", { body: { action, filter, options, plan: true } }),
     ...READ_ONCE,
   });
   const count = plan.data?.items ?? 0;
   async function start(reason: string) {
-    const body = { id, action, filter, max: count, rate, reason };
+    const body = { id, action, filter, options, max: count, rate, reason };
     const started = await request("post", "/bulk-actions", { body });
     navigate("/failures?tab=bulk");
     return started;
@@ -75,16 +86,28 @@ function BulkDialog({ action, children, onClose, ...props }: Props & { onClose: 
     <ActionDialog
       size="wide"
       title={`${verb} ${noun}s`}
-      label={count ? `${verb} ${plural(count, noun)}` : verb}
-      isDestructive={isDestructive}
+      label={count ? `${dismiss ? "Dismiss" : verb} ${plural(count, noun)}` : verb}
+      isDestructive={isDestructive || Object.values(options).includes(true)}
       isBlocked={!count}
-      requiresReason={action === "discard"}
+      requiresReason={action === "discard" || dismiss}
       run={start}
       done={({ items }) => `Started a bulk action on ${plural(items, noun)}.`}
       onClose={onClose}
     >
       {children}
-      <Loaded query={plan}>{(value) => <Plan plan={value} noun={noun} />}</Loaded>
+      <Loaded query={plan}>{(value) => <Plan plan={value} {...{ noun, isPlanned }} />}</Loaded>
+      {isPlanned && (
+        <div>
+          {!dismiss && <Consents value={consent} onChange={setConsent} />}
+          {action === "repair" && (
+            <Checkbox
+              label="Run nothing: close these failures and discard their dead letters"
+              checked={dismiss}
+              onChange={setDismiss}
+            />
+          )}
+        </div>
+      )}
       <Select
         label="Pace"
         hint="A slower pace protects a target that has just recovered. You can stop at any time."
@@ -96,7 +119,8 @@ function BulkDialog({ action, children, onClose, ...props }: Props & { onClose: 
   );
 }
 
-function Plan({ plan, noun }: { plan: Schema<"BulkShape">; noun: string }) {
+function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boolean }) {
+  const { plan, noun, isPlanned } = props;
   const { items, matching = 0, kinds = [], effects = [] } = plan;
   if (!items) return <Notice>No {noun} is selected, so there is nothing to do.</Notice>;
   return (
@@ -121,7 +145,7 @@ function Plan({ plan, noun }: { plan: Schema<"BulkShape">; noun: string }) {
         />
       </Card>
       {effects.length > 0 && (
-        <Notice tone="warning" title="Consequences">
+        <Notice tone={isPlanned ? "info" : "warning"} title={isPlanned ? "Plan" : "Consequences"}>
           {effects.map(sentence).join("\n")}
         </Notice>
       )}

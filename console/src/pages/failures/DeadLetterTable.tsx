@@ -1,7 +1,9 @@
-import { MailCheck } from "lucide-react";
-import { useState } from "react";
+import { MailCheck, Pencil } from "lucide-react";
+import { lazy, Suspense, useState } from "react";
 import { usePages } from "@/api/paging";
+import { useShares } from "@/app/session";
 import { ErrorCell, ExecutionLink, ProcessName } from "@/pages/executions/cells";
+import { needs } from "@/pages/executions/execution";
 import { Button, Card, DataTable, EmptyState, Time } from "@/ui";
 import { plural } from "@/ui/format";
 import { Paged } from "@/ui/Paged";
@@ -10,16 +12,31 @@ import { DeadLetterDialog, DeadLetterState } from "./DeadLetterDialog";
 import type { DeadLetter } from "./DeadLetterDialog";
 import { NextStep } from "./NextStep";
 
+const CorrectionsDialog = lazy(() => import("./corrections/CorrectionsDialog"));
+
 /** List dead letters, and repair them one by one or all together. */
 export function DeadLetterTable(props: { filter: Record<string, string>; state?: string }) {
   const { filter, state } = props;
   const query = usePages("/deadletters", { query: { ...filter, state, limit: 50 } });
   const [inspected, inspect] = useState<DeadLetter>();
+  const [corrected, correct] = useState<string[]>();
+  const sharesPayloads = useShares()("payloads");
   const rows = query.data ?? [];
   const count = `${query.hasNextPage ? "The latest " : ""}${plural(rows.length, "dead letter")}`;
   const shown = { ...filter, until: String((rows[0]?.at_ms ?? 0) + 1) };
-  const actions = rows.some((row) => row.state === "open") && (
+  const open = rows.filter((row) => row.state === "open");
+  const actions = open[0] && (
     <>
+      {sharesPayloads && (
+        <Button
+          small
+          icon={Pencil}
+          need={needs("payload.read", open[0])}
+          onClick={() => correct(open.map(({ id }) => id))}
+        >
+          Correct rows
+        </Button>
+      )}
       <BulkButton small action="discard" label="Discard all" filter={shown} />
       <BulkButton small action="redrive" label="Redrive all" filter={shown} />
     </>
@@ -72,6 +89,11 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
         )}
       </Paged>
       {inspected && <DeadLetterDialog deadLetter={inspected} onClose={() => inspect(undefined)} />}
+      {corrected && (
+        <Suspense>
+          <CorrectionsDialog ids={corrected} onClose={() => correct(undefined)} />
+        </Suspense>
+      )}
     </Card>
   );
 }

@@ -1,5 +1,5 @@
 import { keepPreviousData } from "@tanstack/react-query";
-import { CircleCheck, RotateCw } from "lucide-react";
+import { CircleCheck } from "lucide-react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
@@ -10,9 +10,9 @@ import { executionHref } from "@/pages/executions/links";
 import { ScopeFilters, useScope } from "@/pages/executions/filters";
 import { Card, DataTable, EmptyState, Loaded, Time } from "@/ui";
 import { plural } from "@/ui/format";
-import { BulkButton } from "./BulkButton";
 import { parseFilter } from "./bulk";
 import { NextStep } from "./NextStep";
+import { RepairButton } from "./RepairButton";
 
 type Group = Schema<"FailureGroup">;
 type Bulk = Schema<"BulkShape">;
@@ -21,12 +21,13 @@ const CAUSE = ["environment", "process", "step", "error_code"] as const;
 /** Each next step takes a request, so later groups only link to theirs. */
 const NEXT_STEPS_MAX = 20;
 
-/** A running bulk retry has selected failures that it has not superseded yet. */
-function isBeingRetried({ selection }: Group, actions: Bulk[]): boolean {
+/** A running repair or bulk retry has selected failures that it has not superseded yet. */
+function isBeingRepaired({ selection }: Group, actions: Bulk[]): boolean {
   return actions.some((action) => {
     const filter = parseFilter(action.filter);
     return (
-      action.action === "retry" &&
+      ["repair", "retry"].includes(action.action) &&
+      !filter.execution &&
       action.state === "running" &&
       CAUSE.every((name) => !filter[name] || filter[name] === selection[name])
     );
@@ -35,12 +36,17 @@ function isBeingRetried({ selection }: Group, actions: Bulk[]): boolean {
 
 export function FailureGroups() {
   const enabled = useCan()({ permission: "bulk.list", anywhere: true });
-  const groups = useRead("/failures", { query: { ...useScope(), limit: 200 } });
+  const scope = useScope();
+  const groups = useRead("/failures", { query: { ...scope, limit: 200 } });
   const actions = useRead("/bulk-actions", {}, { enabled }).data?.items ?? [];
   return (
     <>
-      <div className="filters">
-        <ScopeFilters />
+      <div className="filters row spread">
+        <div className="filters">
+          <ScopeFilters />
+        </div>
+        {/* A bulk action needs at least one filter. */}
+        <RepairButton label="Repair all" filter={{ ...scope, since: scope.since || "1" }} />
       </div>
       <Loaded query={groups}>
         {({ items, causes, failed }) => (
@@ -79,18 +85,18 @@ export function FailureGroups() {
                   header: "Actions",
                   kind: "actions",
                   cell: (row) =>
-                    isBeingRetried(row, actions) ? (
-                      <Link href="/failures?tab=bulk">Retry in progress</Link>
+                    isBeingRepaired(row, actions) ? (
+                      <Link href="/failures?tab=bulk">Repair in progress</Link>
                     ) : (
-                      <RetryGroup group={row} />
+                      <RepairButton small filter={row.selection} />
                     ),
                 },
               ]}
               empty={
-                <EmptyState icon={CircleCheck} title="No failures to retry">
+                <EmptyState icon={CircleCheck} title="No failures to repair">
                   Executions that fail in the same step with the same error code are grouped here,
-                  so that you can fix the cause and retry them together. A failure leaves this list
-                  once it is retried.
+                  so that you can fix the cause and repair them together. A failure leaves this list
+                  once it is repaired.
                 </EmptyState>
               }
             />
@@ -117,8 +123,4 @@ function GroupNextStep({ group, isLoaded }: { group: Group; isLoaded: boolean })
   return (
     !isLoaded && mayExplain && <Link href={executionHref(group.execution)}>Show the next step</Link>
   );
-}
-
-function RetryGroup({ group }: { group: Group }) {
-  return <BulkButton small icon={RotateCw} action="retry" label="Retry" filter={group.selection} />;
 }

@@ -5,6 +5,8 @@ import { parseJson } from "@/api/json";
 import { READ_ONCE } from "@/api/queries";
 import { sentence } from "@/pages/executions/execution";
 import { ActionDialog, Checkbox, Loaded, Notice } from "@/ui";
+import { Consents } from "./Consents";
+import type { Consent } from "./Consents";
 
 const FIRST_STEP = "/";
 
@@ -19,20 +21,20 @@ interface Props {
 /** Show the plan of a redrive, and carry it out. */
 export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
   const [isFromStart, setFromStart] = useState(false);
-  const [repeat, setRepeat] = useState(false);
+  const [consent, setConsent] = useState<Consent>({});
   const send = (fields: { plan?: boolean; reason?: string }) =>
     request("post", "/deadletters/{dead_letter}/redrive", {
       path: { dead_letter: id },
       body: {
         ...fields,
-        repeat,
+        ...consent,
         show: false,
         from: isFromStart ? FIRST_STEP : undefined,
         document: edit?.trim() ? parseJson(edit) : undefined,
       },
     });
   const preview = useQuery({
-    queryKey: ["redrive-plan", id, isFromStart, repeat],
+    queryKey: ["redrive-plan", id, isFromStart, consent],
     queryFn: () => send({ plan: true }),
     ...READ_ONCE,
   });
@@ -41,7 +43,7 @@ export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
       label="Redrive"
       title="Redrive this dead letter?"
       isBlocked={preview.data?.plan?.refused !== ""}
-      isDestructive={repeat}
+      isDestructive={consent.repeat || consent.overwrite}
       run={async (reason) => {
         const redriven = await send({ reason });
         onRedriven();
@@ -73,11 +75,7 @@ export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
           checked={isFromStart}
           onChange={setFromStart}
         />
-        <Checkbox
-          label="Allow run-once steps to happen a second time"
-          checked={repeat}
-          onChange={setRepeat}
-        />
+        <Consents value={consent} onChange={setConsent} />
       </div>
     </ActionDialog>
   );

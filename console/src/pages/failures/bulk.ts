@@ -4,6 +4,7 @@ const EXECUTIONS = { noun: "execution", isDestructive: false };
 const DEAD_LETTERS = { noun: "dead letter", isDestructive: false };
 
 export const BULK_ACTIONS = {
+  repair: { noun: "failure", isDestructive: false, verb: "Repair", permission: "execution.submit" },
   retry: { ...EXECUTIONS, verb: "Retry", permission: "execution.submit" },
   resolve: { ...EXECUTIONS, verb: "Resolve", permission: "execution.resolve" },
   release: { ...EXECUTIONS, verb: "Release", permission: "execution.release" },

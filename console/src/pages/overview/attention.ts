@@ -108,7 +108,7 @@ function* work({ cluster, parked, failures, deadLetters }: Sources): Generator<C
     yield {
       kind: "failure",
       tone: "warning",
-      title: `${plural(failures.failed, "failed execution")} not yet retried`,
+      title: `${plural(failures.failed, "failed execution")} not yet repaired`,
       text: `Last 24 hours: ${plural(failures.causes, "cause")} in ${processes(failures.items)}`,
       action: "Investigate",
       href: "/failures",

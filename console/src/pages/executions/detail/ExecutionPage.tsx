@@ -118,6 +118,9 @@ function Summary({ execution }: { execution: Execution }) {
         "Concurrency key": concurrencyKey && <Guarded text={concurrencyKey} />,
         "Parent execution": parent && <ExecutionLink id={parent} />,
         "Retry or redrive of": !partOf && origin !== id && <ExecutionLink id={origin} />,
+        "Writes left out": [
+          ...new Set(execution.skipped?.map((entry) => entry.split(" ")[0])),
+        ].join(", "),
         "Started at step": execution.begins_at,
         "Resumed at step": execution.resumed_at,
       }}

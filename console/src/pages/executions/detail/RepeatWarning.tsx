@@ -4,24 +4,24 @@ import { Notice } from "@/ui";
 import { formatList } from "@/ui/format";
 import styles from "../recovery/recovery.module.css";
 
-/** Name the `once` steps that may have had an effect, and that a retry would run again. */
+/** Name the `once` steps that may have had an effect, and that a retry does not repeat. */
 export function RepeatWarning(props: { repeats: Schema<"Repeats">; children?: ReactNode }) {
   const { steps, is_complete: isComplete } = props.repeats;
   if (!steps.length) {
     return isComplete ? null : (
-      <Notice tone="warning" title="A retry may repeat requests" action={props.children}>
+      <Notice tone="warning" title="A retry may be refused" action={props.children}>
         The timeline is incomplete, so it is unknown which steps had an effect.
       </Notice>
     );
   }
   return (
     <Notice
-      tone="danger"
-      title={`A retry repeats ${steps.length > 1 ? "steps" : "step"} ${formatList(steps)}`}
+      tone="warning"
+      title={`A retry does not repeat ${steps.length > 1 ? "steps" : "step"} ${formatList(steps)}`}
     >
       <p>
-        The target may already have carried out the request. Unless it honours effect keys, it will
-        do so again.
+        The target may already have carried out the request. The retry therefore leaves it out,
+        resumes at the failed step, or is refused.
       </p>
       {props.children && <div className={styles.offer}>{props.children}</div>}
     </Notice>

@@ -3,7 +3,9 @@ import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
-import { ActionDialog, Checkbox, Loaded, Notice, Select } from "@/ui";
+import { Consents } from "@/pages/failures/Consents";
+import type { Consent } from "@/pages/failures/Consents";
+import { ActionDialog, Loaded, Notice, Select } from "@/ui";
 import { formatCount } from "@/ui/format";
 import { Guarded } from "../cells";
 import { sentence } from "../execution";
@@ -22,12 +24,12 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
   const input = useRead("/executions/{execution}/documents", { path }, READ_ONCE);
   const plan = useEditPlan(execution);
   const [drafts, setDrafts] = useState<Drafts>({});
-  const [repeat, setRepeat] = useState(false);
+  const [consent, setConsent] = useState<Consent>({});
   const warnings = plan.data?.warnings ?? [];
   const edits = Object.entries(drafts).map(([id, draft]) => [id, valueOf(draft)] as const);
   const isInvalid = edits.some(([, value]) => value === undefined);
   async function retry(reason: string) {
-    const body = { documents: Object.fromEntries(edits), repeat, reason };
+    const body = { documents: Object.fromEntries(edits), ...consent, reason };
     const started = await request("post", "/executions/{execution}/retry-edited", { path, body });
     navigate(executionHref(started.execution));
   }
@@ -37,7 +39,11 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
       label="Retry with this input"
       title="Edit input and retry"
       isDestructive={warnings.length > 0}
-      isBlocked={plan.data?.refused !== "" || isInvalid || (warnings.length > 0 && !repeat)}
+      isBlocked={
+        plan.data?.refused !== "" ||
+        isInvalid ||
+        (warnings.length > 0 && !consent.repeat && !consent.overwrite)
+      }
       run={retry}
       done="Started a new execution."
       onClose={onClose}
@@ -71,7 +77,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
           <Notice tone="danger" title="Check before you retry">
             {warnings.map(sentence).join("\n")}
           </Notice>
-          <Checkbox label="Retry anyway" checked={repeat} onChange={setRepeat} />
+          <Consents value={consent} onChange={setConsent} />
         </>
       )}
     </ActionDialog>

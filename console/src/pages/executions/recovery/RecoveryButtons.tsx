@@ -1,6 +1,7 @@
 import { Pencil, RotateCw, StepForward } from "lucide-react";
 import { lazy, Suspense, useState } from "react";
 import { useCan, useShares } from "@/app/session";
+import { RepairButton } from "@/pages/failures/RepairButton";
 import { Button } from "@/ui";
 import { needs } from "../execution";
 import type { Execution } from "../execution";
@@ -27,6 +28,8 @@ export function RecoveryButtons({ execution }: { execution: Execution }) {
   const [dialog, setDialog] = useState<Recovery>();
   const submit = needs("execution.submit", execution);
   const shared = { need: submit, disabledReason: whyNoRetry(execution) };
+  const { id, environment, process } = execution;
+  const isOpenFailure = execution.state === "FAILED" && !execution.repaired;
   const Dialog = dialog && DIALOGS[dialog];
   return (
     <>
@@ -43,15 +46,13 @@ export function RecoveryButtons({ execution }: { execution: Execution }) {
       <Button {...shared} icon={RotateCw} onClick={() => setDialog("retry")}>
         Retry
       </Button>
-      {execution.state === "FAILED" && (
-        <Button
-          {...shared}
-          icon={StepForward}
-          variant="primary"
-          onClick={() => setDialog("resume")}
-        >
+      {isOpenFailure && (
+        <Button {...shared} icon={StepForward} onClick={() => setDialog("resume")}>
           Resume from failed step
         </Button>
+      )}
+      {(isOpenFailure || execution.dead_letters > 0) && execution.durability !== "volatile" && (
+        <RepairButton filter={{ environment, process, execution: id }} />
       )}
       {Dialog && (
         <Suspense>

@@ -1,7 +1,11 @@
 import { Pencil, RotateCw } from "lucide-react";
+import { useState } from "react";
+import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import { useCan } from "@/app/session";
+import { Consents } from "@/pages/failures/Consents";
+import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Dialog, Loaded, Notice } from "@/ui";
 import { RetriedNotice } from "../detail/RetriedNotice";
 import { needs, sentence } from "../execution";
@@ -15,12 +19,19 @@ const TITLE = "Resume from the failed step";
 export function ResumeDialog(props: RecoveryProps) {
   const { execution, onClose } = props;
   const [, navigate] = useLocation();
-  const plan = useResumePlan(execution);
-  if (plan.data?.refused) return <Refusal {...props} reason={plan.data.refused} />;
+  const [consent, setConsent] = useState<Consent>({});
+  const plan = useResumePlan(execution, consent.overwrite);
+  const consents = <Consents risks={["overwrite"]} value={consent} onChange={setConsent} />;
+  if (plan.data?.refused)
+    return (
+      <Refusal {...props} reason={plan.data.refused}>
+        {consents}
+      </Refusal>
+    );
   async function resume(reason: string) {
     const started = await request("post", "/executions/{execution}/resume", {
       path: { execution: execution.id },
-      body: { reason },
+      body: { ...consent, reason },
     });
     navigate(executionHref(started.execution));
   }
@@ -50,11 +61,13 @@ export function ResumeDialog(props: RecoveryProps) {
           </>
         )}
       </Loaded>
+      {consent.overwrite && consents}
     </ActionDialog>
   );
 }
 
-function Refusal({ execution, reason, onSwitch, onClose }: RecoveryProps & { reason: string }) {
+function Refusal(props: RecoveryProps & { reason: string; children: ReactNode }) {
+  const { execution, reason, children, onSwitch, onClose } = props;
   const isCompensated = Boolean(useRepeats(execution).data?.compensated.length);
   const hasDeadLetters =
     useCan()(needs("deadletter.list", execution)) && execution.dead_letters > 0;
@@ -70,6 +83,7 @@ function Refusal({ execution, reason, onSwitch, onClose }: RecoveryProps & { rea
           {sentence(reason)}
         </Notice>
         <RetriedNotice execution={execution} />
+        {children}
         <div className="row end">
           <Button onClick={onClose}>Cancel</Button>
           {hasDeadLetters && <Button onClick={openDeadLetters}>Open the dead letters</Button>}

@@ -1,7 +1,9 @@
 import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
-import { ActionDialog, Button, Checkbox, Loaded, Notice } from "@/ui";
+import { Consents } from "@/pages/failures/Consents";
+import type { Consent } from "@/pages/failures/Consents";
+import { ActionDialog, Button, Loaded, Notice } from "@/ui";
 import { formatList } from "@/ui/format";
 import { RepeatWarning } from "../detail/RepeatWarning";
 import { RetriedNotice } from "../detail/RetriedNotice";
@@ -17,14 +19,13 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
   const [key] = useState(() => crypto.randomUUID());
   const repeats = useRepeats(execution);
   const canResume = useResumePlan(execution).data?.refused === "";
-  const [mayRepeat, setMayRepeat] = useState(false);
-  const needsConsent = Boolean(repeats.data?.should_resume);
+  const [consent, setConsent] = useState<Consent>({});
   const isCompensated = Boolean(repeats.data?.compensated.length);
   async function retry(reason: string) {
     const submitted = await request("post", "/executions/{execution}/retry", {
       path: { execution: execution.id },
       headers: { "idempotency-key": key },
-      body: {},
+      body: consent,
       reason,
     });
     navigate(executionHref(submitted.execution));
@@ -33,9 +34,9 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
     <ActionDialog
       label="Retry"
       title="Retry this execution?"
-      isBlocked={repeats.isPending || isCompensated || (needsConsent && !mayRepeat)}
+      isBlocked={repeats.isPending || isCompensated}
       run={retry}
-      done="Started a new execution."
+      done="Opened the execution that took over."
       onClose={onClose}
     >
       <p>A new execution runs the active version from its first step, with the same input.</p>
@@ -64,14 +65,19 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
                 <Button small onClick={() => onSwitch("resume")}>
                   Resume instead
                 </Button>
-              )}
+              )}{" "}
+              <Button
+                small
+                need={needs("payload.read", execution)}
+                onClick={() => onSwitch("edit")}
+              >
+                Send everything again
+              </Button>
             </RepeatWarning>
           )
         }
       </Loaded>
-      {needsConsent && (
-        <Checkbox label="Run every step again anyway" checked={mayRepeat} onChange={setMayRepeat} />
-      )}
+      <Consents risks={["overwrite"]} value={consent} onChange={setConsent} />
     </ActionDialog>
   );
 }

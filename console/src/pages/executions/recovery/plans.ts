@@ -17,10 +17,10 @@ export function useRepeats({ id }: Execution) {
   return useRead("/executions/{execution}/repeats", { path: { execution: id } }, READ_ONCE);
 }
 
-export function useResumePlan({ id, state }: Execution) {
-  const target = { path: { execution: id }, body: { plan: true } };
+export function useResumePlan({ id, state }: Execution, overwrite?: boolean) {
+  const target = { path: { execution: id }, body: { plan: true, overwrite } };
   return useQuery({
-    queryKey: ["resume-plan", id],
+    queryKey: ["resume-plan", id, overwrite],
     queryFn: () => request("post", "/executions/{execution}/resume", target),
     enabled: state === "FAILED",
     ...READ_ONCE,

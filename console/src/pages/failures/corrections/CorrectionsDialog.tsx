@@ -1,0 +1,156 @@
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { Link } from "wouter";
+import { request } from "@/api/client";
+import { READ_ONCE, useAction } from "@/api/queries";
+import { Guarded } from "@/pages/executions/cells";
+import { executionHref } from "@/pages/executions/links";
+import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField } from "@/ui";
+import type { Column } from "@/ui";
+import { plural } from "@/ui/format";
+import { Consents } from "../Consents";
+import type { Consent } from "../Consents";
+import styles from "./corrections.module.css";
+import { planRedrive, redrive } from "./redrives";
+import type { Outcome } from "./redrives";
+import { columnOf, columnsOf, corrected, isEdited, patternOf, rowsOf } from "./rows";
+import type { Edits, Row } from "./rows";
+
+/** Correct the documents of open dead letters in a grid, and redrive the changed ones. */
+export default function CorrectionsDialog({
+  ids,
+  onClose,
+}: {
+  ids: string[];
+  onClose: () => void;
+}) {
+  async function load() {
+    const deadLetters = [];
+    for (const id of ids) {
+      deadLetters.push(
+        await request("get", "/deadletters/{dead_letter}", { path: { dead_letter: id } }),
+      );
+    }
+    return rowsOf(deadLetters);
+  }
+  const query = useQuery({ queryKey: ["corrections", ids], queryFn: load, ...READ_ONCE });
+  return (
+    <Dialog title="Correct rows" size="full" onClose={onClose}>
+      <Loaded query={query}>{(rows) => <Grid rows={rows} />}</Loaded>
+    </Dialog>
+  );
+}
+
+const idOf = (row: Row) => row.deadLetter.id;
+
+function Grid({ rows }: { rows: Row[] }) {
+  const [edits, setEdits] = useState<Record<string, Edits>>({});
+  const [outcomes, setOutcomes] = useState<Record<string, Outcome | undefined>>({});
+  const [consent, setConsent] = useState<Consent>({});
+  const [reason, setReason] = useState("");
+  const changed = rows.filter(
+    (row) => isEdited(row, edits[idOf(row)]) && !outcomes[idOf(row)]?.execution,
+  );
+  const ready = changed.filter((row) => outcomes[idOf(row)]?.state === "planned");
+  const isPlanned = ready.length > 0 && changed.every((row) => outcomes[idOf(row)]);
+  const report = (row: Row, outcome?: Outcome) =>
+    setOutcomes((known) => ({ ...known, [idOf(row)]: outcome }));
+  const action = useAction(async () => {
+    for (const row of isPlanned ? ready : changed) {
+      const correction = { ...consent, reason, document: corrected(row, edits[idOf(row)]) };
+      const outcome = await (isPlanned ? redrive : planRedrive)(idOf(row), correction);
+      report(row, outcome);
+      if (outcome.state === "running") return;
+    }
+  });
+  function cell(row: Row, column: string, header: string) {
+    const field = row.fields.find((each) => columnOf(each) === column);
+    if (!field || field.kind === "list" || field.kind === "object") return null;
+    const text = edits[idOf(row)]?.[column] ?? field.text;
+    // An input would drop line breaks.
+    const Control = /[\r\n]/.test(field.text) ? "textarea" : "input";
+    return (
+      <Control
+        className={styles.cell}
+        aria-label={`${header} of ${row.position}`}
+        title={patternOf(field) && `A ${field.kind}, such as ${field.text}`}
+        {...{ pattern: patternOf(field) }}
+        data-edited={text !== field.text}
+        readOnly={Boolean(outcomes[idOf(row)]?.execution)}
+        value={text}
+        onChange={({ target }) => {
+          setEdits({ ...edits, [idOf(row)]: { ...edits[idOf(row)], [column]: target.value } });
+          report(row);
+        }}
+      />
+    );
+  }
+  const columns: Column<Row>[] = [
+    { header: "Position in source", cell: (row) => row.position },
+    {
+      header: "Error and outcome",
+      cell: (row) => <Status row={row} outcome={outcomes[idOf(row)]} />,
+    },
+    ...columnsOf(rows).map(([column, header]) => ({
+      header,
+      cell: (row: Row) => cell(row, column, header),
+    })),
+  ];
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        action.mutate();
+      }}
+    >
+      <fieldset className={`stack ${styles.form}`} disabled={action.isPending}>
+        <p>
+          Changed rows are redriven one after another, and the others stay open. Keep this page open
+          until the last row has started.
+        </p>
+        <Card flush>
+          <DataTable label="Rejected rows" {...{ rows, columns }} rowKey={idOf} empty={null} />
+        </Card>
+        <Consents
+          value={consent}
+          onChange={(value) => {
+            setConsent(value);
+            changed.forEach((row) => report(row));
+          }}
+        />
+        <TextField label="Reason (optional)" value={reason} onChange={setReason} />
+        <ErrorNotice error={action.error} />
+        <div className="row end">
+          <Button
+            type="submit"
+            variant="primary"
+            busy={action.isPending}
+            disabled={!changed.length}
+          >
+            {isPlanned ? `Redrive ${plural(ready.length, "row")}` : "Review corrections"}
+          </Button>
+        </div>
+      </fieldset>
+    </form>
+  );
+}
+
+function Status({ row, outcome }: { row: Row; outcome: Outcome | undefined }) {
+  return (
+    <div className={styles.problem}>
+      <small>
+        <Guarded text={row.deadLetter.error} />
+      </small>
+      {!row.fields.length && <p>This record has no fields. Enter it with Inspect.</p>}
+      <p role="status">
+        <strong>
+          {outcome?.execution ? (
+            <Link href={executionHref(outcome.execution)}>{outcome.text}</Link>
+          ) : (
+            outcome?.text
+          )}
+        </strong>
+      </p>
+    </div>
+  );
+}
