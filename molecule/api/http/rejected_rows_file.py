@@ -14,10 +14,10 @@ from typing import Any, Final
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.writing import format_csv
 from molecule.model.encoding import lossless_json
+from molecule.model.encoding.rejected_row_cells import COLUMNS, cell_of, column_of, fields_of
 from molecule.model.errors import Unavailable
 from molecule.support.scratch_files import EncryptedFile, FileHandle
 
-_COLUMNS: Final = ("record_number", "step", "error_code", "reason", "dead_letter")
 _POSITION: Final = re.compile(r"(?:.*\.)?([0-9]{1,18})")
 """A document id that ends in the document's zero-based position among its siblings."""
 _LAYOUT: Final = CsvLayout(escape_formulas="strict")
@@ -44,7 +44,7 @@ class RejectedRowsFile:
         entries.sort(key=itemgetter(0))
         first_uses = self._first_uses
         for order, record in entries:
-            for position, name in enumerate(_fields(record["row"])):
+            for position, name in enumerate(fields_of(record["row"])):
                 if name not in first_uses or order < first_uses[name][0]:
                     first_uses[name] = (order, position)
         self._runs.append(_read_run(self._store(gzip.compress(_lines(entries), 1)), len(entries)))
@@ -75,7 +75,7 @@ class RejectedRowsFile:
     def csv(self) -> Iterator[bytes]:
         """Yield one record per rejected row, with a column for each field that any row has."""
         fields = sorted(self._first_uses, key=self._first_uses.__getitem__)
-        names = [*_COLUMNS, *map(_column, fields)]
+        names = [*COLUMNS, *map(column_of, fields)]
         header = format_csv(names, [], _LAYOUT)
         # The byte order mark makes Excel read UTF-8.
         yield BOM_UTF8 + header.encode(errors="backslashreplace")
@@ -98,13 +98,9 @@ def _read_run(reader: io.BytesIO | FileHandle, count: int) -> Iterator[Any]:
         yield from map(lossless_json.loads_stored, islice(lines, count))
 
 
-def _fields(value: Any) -> dict[str, Any]:
-    return value if isinstance(value, dict) else {"value": value}
-
-
 def _csv_row(record: dict[str, Any]) -> dict[str, str]:
-    record |= {_column(name): field for name, field in _fields(record.pop("row")).items()}
-    return {name: _cell(field) for name, field in record.items()}
+    record |= {column_of(name): field for name, field in fields_of(record.pop("row")).items()}
+    return {name: cell_of(field) for name, field in record.items()}
 
 
 def _records(dead_letter: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -130,14 +126,3 @@ def _source_order(dead_letter: Mapping[str, Any]) -> _Order:
 def _record_number(document: str) -> int | None:
     match = _POSITION.fullmatch(document)
     return int(match[1]) + 1 if match else None
-
-
-def _column(field: str) -> str:
-    """Return a field's column, which never collides with one of `_COLUMNS` or another field's."""
-    return f"row.{field}" if field in _COLUMNS or field.startswith("row.") else field
-
-
-def _cell(value: Any) -> str:
-    if value is None:
-        return ""
-    return value if isinstance(value, str) else lossless_json.dumps(value).decode()

@@ -156,7 +156,7 @@ def _resolve(
             matches = (
                 [_fetch_one(cluster, dead_letter_id)]
                 if dead_letter_id
-                else _fetch_open(cluster, query)
+                else fetch_open(cluster, query)
             )
             output.print_status(f"would {action}:")
             kinds = _plan_groups(cluster, resolution, matches)
@@ -172,7 +172,7 @@ def _fetch_one(cluster: ClusterClient, dead_letter_id: str) -> "DeadLetterHead":
     return cluster.request(call).value
 
 
-def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> "list[DeadLetterHead]":
+def fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> "list[DeadLetterHead]":
     """Return all matching open dead letters, oldest first to preserve concurrency key order."""
     dead_letters: list[DeadLetterHead] = []
     parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}

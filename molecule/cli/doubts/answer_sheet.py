@@ -5,7 +5,6 @@ all others. A doubt's ID has a checksum that covers its execution, which detects
 cells.
 """
 
-import codecs
 import csv
 import hashlib
 import io
@@ -14,15 +13,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client import saved_sheets
 from molecule.model.encoding import spreadsheet_text
 
 _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 _REQUIRED: Final = ("doubt", "execution", "answer")
 _CELL_LENGTH_MAX: Final = 32_000
 """Excel breaks a row apart at a cell of more than 32,767 characters."""
-_HEADER_ROW_MAX: Final = 50
-_PROBLEMS_SHOWN: Final = 20
+_LAYOUT: Final = saved_sheets.Layout(_REQUIRED, "molecule execution doubts --csv FILE")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +76,7 @@ def decode(content: bytes, file: str) -> list[Row]:
     """Return one row for each doubt. Raises `Failure` with the problems of the whole file."""
     rows: dict[str, Row] = {}
     problems = []
-    for number, cells in _records(_text(content, file), file):
+    for number, cells in _records(content, file):
         answer = re.sub(r"[\s-]+", "_", cells["answer"].lower())
         row = Row(number, cells["doubt"], cells["execution"], answer, cells.get("note", ""))
         is_intact = row.doubt == _with_checksum(row.doubt.rpartition("_")[0], row.execution)
@@ -104,62 +102,19 @@ def decode(content: bytes, file: str) -> list[Row]:
         else:
             rows[row.doubt] = row
     if problems:
-        raise refusal(file, *problems)
+        raise saved_sheets.refusal(file, *problems)
     return list(rows.values())
 
 
-def refusal(file: str, *problems: str) -> Failure:
-    """Return the error for a file that cannot be applied."""
-    shown = list(problems[:_PROBLEMS_SHOWN])
-    if len(problems) > len(shown):
-        shown.append(f"and {len(problems) - len(shown)} more")
-    return Failure(
-        f"cannot use {file}; nothing was changed", why="\n".join(shown), code=ExitCode.WRONG_USAGE
-    )
-
-
-def _text(content: bytes, file: str) -> str:
-    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
-        raise refusal(file, "it is a workbook; save it as CSV")
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return content.decode("utf-16", errors="replace")
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        # IDs and answers are ASCII, so a wrong guess can affect only a note.
-        return content.removeprefix(codecs.BOM_UTF8).decode("cp1252", errors="replace")
-
-
-def _records(text: str, file: str) -> Iterator[tuple[int, dict[str, str]]]:
-    lines = io.StringIO(text, newline="").readlines()
-    number, delimiter, names = _find_header(lines, file)
+def _records(content: bytes, file: str) -> Iterator[tuple[int, dict[str, str]]]:
+    # IDs and answers are ASCII, so a wrong guess of the encoding can affect only a note.
+    text, _ = saved_sheets.decode(content, file)
+    (first, header), *records = saved_sheets.records(text, file, _LAYOUT)
+    names = [cell.strip().lower() for cell in header]
     for name in (*_REQUIRED, "note"):
         if names.count(name) > 1:
-            raise refusal(file, f"row {number} has the column {name} twice; remove one")
-    try:
-        for record in csv.reader(
-            lines[number:], delimiter=delimiter, skipinitialspace=True, strict=True
-        ):
-            number += 1
-            cells = [cell.strip().removeprefix("'") for cell in record]
-            if [cell.lower() for cell in cells] != names:  # Joined exports repeat the header.
-                yield number, dict.fromkeys(names, "") | dict(zip(names, cells, strict=False))
-    except csv.Error as error:
-        raise refusal(file, f"row {number + 1}: {error}; check its quotation marks") from None
-
-
-def _find_header(lines: Sequence[str], file: str) -> tuple[int, str, list[str]]:
-    """Return the header's row number, the delimiter and the column names."""
-    for number, line in enumerate(lines[:_HEADER_ROW_MAX], start=1):
-        for delimiter in ",;\t|":
-            (cells,) = csv.reader(
-                [line[:_CELL_LENGTH_MAX]], delimiter=delimiter, skipinitialspace=True
-            )
-            names = [cell.strip().lower() for cell in cells]
-            if set(names).issuperset(_REQUIRED):
-                return number, delimiter, names
-    raise refusal(
-        file,
-        "no header row has the columns doubt, execution and answer; start from the file that "
-        "`molecule execution doubts --csv FILE` writes",
-    )
+            raise saved_sheets.refusal(file, f"row {first} has the column {name} twice; remove one")
+    for number, record in records:
+        cells = [cell.strip().removeprefix("'") for cell in record]
+        if [cell.lower() for cell in cells] != names:  # Joined exports repeat the header.
+            yield number, dict.fromkeys(names, "") | dict(zip(names, cells, strict=False))

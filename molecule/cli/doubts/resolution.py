@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from molecule.cli.client import output
+from molecule.cli.client import output, saved_sheets
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.bulk_actions import BulkOptions
 from molecule.cli.client.failures import ExitCode, Failure
@@ -74,12 +74,12 @@ def resolve_file(file: Path, reason: str, options: BulkOptions, shared: CommonOp
     try:
         rows = answer_sheet.decode(file.read_bytes(), str(file))
     except OSError as error:
-        raise answer_sheet.refusal(str(file), str(error.strerror)) from None
+        raise saved_sheets.refusal(str(file), str(error.strerror)) from None
     answered = [row for row in rows if row.answer]
     with shared.cluster() as cluster:
         plan = _plan(cluster, answered, reason)
         if plan.problems:
-            raise answer_sheet.refusal(str(file), *plan.problems)
+            raise saved_sheets.refusal(str(file), *plan.problems)
         if plan.applicable and not options.plan:
             counts = Counter(row.answer for row, _ in plan.applicable)
             summary = ", ".join(f"{count} as {answer}" for answer, count in counts.items())

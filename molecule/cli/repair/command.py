@@ -1,6 +1,7 @@
 """Show the repair plan for an execution, a process or a period, and carry it out."""
 
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
@@ -14,6 +15,7 @@ from molecule.cli.client.options import (
     consent,
     non_empty,
 )
+from molecule.cli.repair.corrections import apply_file
 from molecule.model.runtime.bulk_actions import REPAIR
 
 
@@ -47,6 +49,14 @@ def repair(
     *,
     version: RunVersion = "",
     reason: Annotated[str, Parameter(help="Reason, recorded in the audit log.")] = "",
+    corrections: Annotated[
+        Path | None,
+        Parameter(help="Redrive the changed rows of this CSV file from `deadletter export`."),
+    ] = None,
+    accept_column: Annotated[
+        tuple[str, ...],
+        Parameter(help="With --corrections, accept this column although it is new or reformatted."),
+    ] = (),
     decisions: Decisions = _NO_DECISIONS,
     which: bulk_actions.ExecutionFilter = bulk_actions.NO_FILTER,
     how: bulk_actions.BulkOptions = bulk_actions.DEFAULT_BULK_OPTIONS,
@@ -57,6 +67,20 @@ def repair(
     Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a person must
     decide about a failure.
     """
+    options = decisions.options() | non_empty(version=version)
+    if corrections is not None:
+        if which.filter() or decisions.skip or decisions.dismiss or how.rate or not how.wait:
+            raise Failure(
+                "--corrections takes no filters, --skip, --dismiss, --rate or --no-wait",
+                hint="the file selects the rows, and they run one after another",
+                code=ExitCode.WRONG_USAGE,
+            )
+        options |= non_empty(reason=reason)
+        return apply_file(
+            corrections, execution, accepted=accept_column, options=options, how=how, shared=shared
+        )
+    if accept_column:
+        raise Failure("--accept-column needs --corrections FILE", code=ExitCode.WRONG_USAGE)
     filters = which.filter() | non_empty(execution=execution)
     if not filters:
         raise Failure(
@@ -70,7 +94,6 @@ def repair(
             hint='for example: molecule repair ID --dismiss --reason "entered by hand"',
             code=ExitCode.WRONG_USAGE,
         )
-    options = decisions.options() | non_empty(version=version)
     return bulk_actions.run_bulk_action(
         REPAIR, filters, how, shared, reason=reason, options=options
     )
