@@ -43,7 +43,7 @@ SELECT log_index, position, at_ms, process, environment, execution, document, st
 FROM dead_letters
 """
 _UNRESOLVED_DEAD_LETTERS: Final = """
-SELECT environment, process, error_class, COUNT(*), MIN(at_ms),
+SELECT environment, process, error_class, COUNT(*), MIN(at_ms), MAX(at_ms),
        CASE WHEN position >= ? THEN log_index || '.' || position END AS batch
 FROM dead_letters
 WHERE log_index || '.' || position NOT IN (SELECT value FROM json_each(?))
@@ -268,7 +268,7 @@ def dead_letters(
 def unresolved_dead_letters(resolved: Iterable[str]) -> tuple[str, list[Any]]:
     """Return SQL and values that summarize dead letters by deployment and error class.
 
-    Each row has the count and the earliest time. Dead letters listed in `resolved` are excluded.
+    Each row has the count, and the first and last time. Dead letters in `resolved` are excluded.
     A batch has a row of its own, which ends with its id.
     """
     return _UNRESOLVED_DEAD_LETTERS, [

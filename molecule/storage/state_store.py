@@ -617,7 +617,7 @@ class StateStore:
         return DeadLetterPage(left, sql_queries.dead_letter_cursor(page[-1]) if more else "")
 
     async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
-        """Return the count and earliest time of unresolved dead letters on disk.
+        """Return the count, and the first and last time, of unresolved dead letters on disk.
 
         There is one row for each deployment and error class, and one for each batch.
         """

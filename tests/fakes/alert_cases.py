@@ -57,7 +57,7 @@ _DATA: Final = {"path": "/data"}
 _ORDERS: Final = {"process": "orders"}
 _DEPLOYED: Final = {"environment": "prod", **_ORDERS}
 _FAILED: Final = {**_DEPLOYED, "state": "FAILED"}
-_FAILED_AT: Final = "execution_last_failure_timestamp_seconds"
+_FAILED_AT: Final = "execution_open_failure_timestamp_seconds"
 _OUTBOX = {"environment": "prod", "site": "plant"}
 _DESK: Final = {"environment": "prod", "connection": "desk"}
 _PROBED: Final = {**_DESK, "destination": "desk.example.com:443"}
@@ -315,9 +315,9 @@ CASES: Final = (
     ),
     Case(
         "DeadLettersGrowing",
-        fires=(Line("dead_letters_stored_total", "_x80 2x20", _ORDERS),),
-        quiet=(Line("dead_letters_stored_total", "7x99", _ORDERS),),
-        labels=_ORDERS,
+        fires=(Line("dead_letters_recent", "_x80 1x20", _DEPLOYED),),
+        quiet=(Line("dead_letters_recent", "0x99", _DEPLOYED),),
+        labels=_DEPLOYED,
     ),
     Case(
         "AcknowledgementOverdue",

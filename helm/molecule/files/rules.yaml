@@ -422,7 +422,7 @@ groups:
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/Watchdog.md'
   - alert: ExecutionFailed
-    expr: min without (instance, pod) (time() - molecule_execution_last_failure_timestamp_seconds) < 3600
+    expr: min without (instance, pod) (time() - molecule_execution_open_failure_timestamp_seconds) < 3600
     for: 0s
     keep_firing_for: 60s
     labels:
@@ -433,7 +433,8 @@ groups:
       summary: An execution of {{ $labels.process }} in {{ $labels.environment }} failed within the last
         hour.
       first: Run `molecule execution list --environment {{ $labels.environment }} --process {{ $labels.process
-        }} --state FAILED`, then `molecule why ID`.
+        }} --state FAILED`, then `molecule why ID`. After the fix, run `molecule repair --environment
+        {{ $labels.environment }} --process {{ $labels.process }}`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ExecutionFailed.md'
   - alert: ScheduleOverdue
@@ -471,11 +472,7 @@ groups:
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/ScheduleMissed.md'
   - alert: DeadLettersGrowing
-    expr: sum without (instance, pod) (increase(molecule_dead_letters_stored_total[3600s])) > 0 or sum
-      without (instance, pod) (max_over_time(((molecule_dead_letters_stored_total > 0 unless max_over_time(molecule_dead_letters_stored_total[600s]
-      offset 60s)) and on (job, instance) up offset 60s == 1)[3600s:60s])) > 0 or sum without (instance,
-      pod) (molecule_dead_letters_stored_total and on (job, instance) molecule_node_uptime_seconds < 3600)
-      > 0
+    expr: max without (instance, pod) (molecule_dead_letters_recent) > 0
     for: 300s
     keep_firing_for: 60s
     labels:
@@ -485,6 +482,8 @@ groups:
     annotations:
       summary: Documents of {{ $labels.process }} are failing and being stored as dead letters.
       first: Look for a common cause with `molecule deadletter list --process {{ $labels.process }}`.
+        After the fix, run `molecule repair --environment {{ $labels.environment }} --process {{ $labels.process
+        }}`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DeadLettersGrowing.md'
   - alert: AcknowledgementOverdue

@@ -64,6 +64,9 @@ class Alert:
         return f"{public_url}/{self.runbook}"
 
 
+_REPAIR: Final = (
+    "After the fix, run `molecule repair --environment {environment} --process {process}`."
+)
 _LIST_FAILED: Final = (
     "Run `molecule execution list --environment {environment} --process {process} --state FAILED`, "
     "then `molecule why ID`."
@@ -388,14 +391,14 @@ _TICKETS: Final = (
         "processes",
         0,
         Threshold(
-            "molecule_execution_last_failure_timestamp_seconds",
+            "molecule_execution_open_failure_timestamp_seconds",
             _HOUR,
             below=True,
             measure=ValueTransform.AGE,
             fold=Aggregation.LEAST,
         ),
         "An execution of {process} in {environment} failed within the last hour.",
-        _LIST_FAILED,
+        f"{_LIST_FAILED} {_REPAIR}",
     ),
     Alert(
         "ScheduleOverdue",
@@ -422,9 +425,9 @@ _TICKETS: Final = (
         "ticket",
         "processes",
         5 * _MINUTE,
-        CounterIncrease("molecule_dead_letters_stored_total", _HOUR),
+        Threshold("molecule_dead_letters_recent", 0),
         "Documents of {process} are failing and being stored as dead letters.",
-        "Look for a common cause with `molecule deadletter list --process {process}`.",
+        "Look for a common cause with `molecule deadletter list --process {process}`. " + _REPAIR,
     ),
     Alert(
         "AcknowledgementOverdue",

@@ -34,6 +34,7 @@ from molecule.wire.v1 import peer_pb2 as p
 
 _GAP_SHOWN_MS: Final = 86_400_000
 _EVERY_S: Final = 1.0
+_RECENT_MS: Final = 3_600_000
 _DEAD_LETTERS_EVERY_S: Final = 15.0
 _PAUSE_FACTOR: Final = 30
 """The pause after a scan is at least this many times as long as the scan."""
@@ -62,7 +63,7 @@ class DeadLetterStore(Protocol):
     """The store of dead letters."""
 
     async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
-        """Return open dead letters as (environment, process, class, count, earliest, batch)."""
+        """Return open dead letters as (environment, process, class, count, first, last, batch)."""
         ...
 
 
@@ -126,6 +127,7 @@ class ClusterMetricsCollector:
         self._triggers = triggers
         self._declared_queues = declared_queues
         self._open_dead_letters: Sequence[tuple[Any, ...]] = ()
+        self._recent_dead_letters: dict[Labels, float] = {}
 
     async def run(self) -> None:
         """Update the metrics periodically, until cancelled."""
@@ -144,10 +146,13 @@ class ClusterMetricsCollector:
             )
             in_batches = dead_letter_resolution.open_by_batch(self._state()) if rows else {}
             groups: dict[Labels, tuple[int, int]] = {}
-            for environment, process, cause, singles, at_ms, batch in rows:
+            self._recent_dead_letters = {}
+            for environment, process, cause, singles, at_ms, last_ms, batch in rows:
                 if count := in_batches.get(batch, 0) if batch else singles:
                     total, first_ms = groups.get((environment, process, cause), (0, at_ms))
                     groups[environment, process, cause] = (total + count, min(first_ms, at_ms))
+                    if self._now_ms() - last_ms < _RECENT_MS:
+                        self._recent_dead_letters[environment, process] = 1
             self._open_dead_letters = [(*key, *totals) for key, totals in groups.items()]
 
     async def update(self) -> None:
@@ -195,6 +200,7 @@ class ClusterMetricsCollector:
             **_outbox_stats(state, declared, now_ms),
             letters={tuple(labels): count for *labels, count, _ in self._open_dead_letters},
             letters_oldest_s=letters_oldest_s,
+            letters_recent=self._recent_dead_letters,
             voters={("up",): alive, ("down",): max(0, voters - alive)},
             standby_waiting={(): standby_protection.waiting(state)},
             standby_protection={(standby_protection.mode(state),): 1},

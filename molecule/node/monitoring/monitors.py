@@ -66,8 +66,12 @@ class Monitors:
             throttled=throttled,
             send_to_worker=send_to_worker,
         )
-        self._load_failures = partial(
-            recent_failures.load, metrics, store, page_size_max=config.limits.page_size_max
+        self._track_failures = partial(
+            recent_failures.run,
+            metrics,
+            store,
+            lambda: replica.state,
+            page_size_max=config.limits.page_size_max,
         )
         metrics.processes.pids = agent.pids
         packages = StoredPackages(state=lambda: replica.state, store=store, payloads=payloads)
@@ -99,7 +103,7 @@ class Monitors:
     async def run(self) -> None:
         """Run all monitors until cancelled."""
         async with asyncio.TaskGroup() as group:
-            group.create_task(self._load_failures())
+            group.create_task(self._track_failures())
             group.create_task(self._node_metrics.run())
             group.create_task(self._cluster_metrics.run())
             group.create_task(self._health.run())

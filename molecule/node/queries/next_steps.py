@@ -74,7 +74,7 @@ class NextSteps:
         is_summary = view.get("dead_letters") and code in ("", *_COUNTS_DEAD_LETTERS)
         if is_summary and (row := await self._open_dead_letter(view.get("part_of") or view["id"])):
             return await self.of_dead_letter(row)
-        if not code:
+        if not code or view.get("repaired"):
             return None
         details = await self._details(view["id"], step) if has_failed else {}
         failure = FailedStep(view["environment"], view["process"], step, code, details)

@@ -417,6 +417,9 @@ def _explain_completion(
         text += f", in step {facts['step']}"
     if facts.get("error") or facts.get("error_code"):
         text += f" ({' '.join(filter(None, (facts.get('error_code'), facts.get('error'))))})"
+    if view.get("repaired"):
+        successor = view.get("repaired_by")
+        text += f"; repaired by {successor}" if successor else "; the failure is closed"
     if view.get("dead_letters"):
         count = view["dead_letters"]
         text += f"; {count} dead letter{'s' * (count != 1)}: "

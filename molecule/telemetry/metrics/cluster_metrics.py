@@ -44,6 +44,7 @@ class ClusterGauges:
     outbox_missing: Values = field(default_factory=dict)
     letters: Values = field(default_factory=dict)
     letters_oldest_s: Values = field(default_factory=dict)
+    letters_recent: Values = field(default_factory=dict)
     voters: Values = field(default_factory=dict)
     lags: Values = field(default_factory=dict)
     standby_waiting: Values = field(default_factory=dict)
@@ -88,6 +89,11 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
         "dead_letters_oldest_seconds",
         PROCESS,
         "Age of the oldest unresolved dead letter",
+    ),
+    "letters_recent": (
+        "dead_letters_recent",
+        PROCESS,
+        "Positive while a dead letter of the last hour is unresolved",
     ),
     "environment_usage": (
         "environment_usage",

@@ -66,7 +66,7 @@ class NodeMetrics:
     def __init__(self, *, software: str, limits: Limits) -> None:
         registry = self.registry = CollectorRegistry()
         names_max = limits.metric_process_labels_max
-        processes = ProcessLimiter(names_max)
+        processes = self._process_names = ProcessLimiter(names_max)
         self._bounded = processes.bounded
         self.trace_of: Callable[[str, str], str] = lambda _execution, _traceparent: ""
         """Returns the trace id for an execution id and its `traceparent`; empty if it is not
@@ -116,6 +116,16 @@ class NodeMetrics:
             "Time of the last failed execution. Every voter reports it, also after a restart.",
             PROCESS,
             registry=registry,
+        )
+        self.latest_open_failures: dict[Labels, tuple[int, str]] = {}
+        """The time and execution by process, which `recent_failures.py` checks and publishes."""
+        self.open_failure = SnapshotGauge(
+            "molecule_execution_open_failure_timestamp_seconds",
+            "Time of the last failure that is not repaired or dismissed. Every voter reports it "
+            "for at least an hour.",
+            PROCESS,
+            registry=registry,
+            names=self._process_names,
         )
         self._accepted = SeriesCache(
             Counter(
@@ -302,8 +312,10 @@ class NodeMetrics:
                 self._breaches.labels(*labels, kind)
         self.workers.register_deployment(deployment, connections, has_trigger=has_trigger)
 
-    def execution_failed(self, deployment: Labels, *, at_ms: int) -> None:
+    def execution_failed(self, deployment: Labels, execution: str, *, at_ms: int) -> None:
         """Record the time of a process's latest failure."""
+        if at_ms >= self.latest_open_failures.get(deployment, (0, ""))[0]:
+            self.latest_open_failures[deployment] = (at_ms, execution)
         labels = self._bounded(deployment)
         if at_ms > self._failed_at_ms.get(labels, 0):
             self._failed_at_ms[labels] = at_ms

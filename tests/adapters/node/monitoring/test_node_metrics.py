@@ -8,6 +8,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from molecule.cluster.rules.data import site_event_streams
+from molecule.cluster.state.records.repair import RepairRecord
 from molecule.config import Limits
 from molecule.model.encoding import trace_context
 from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
@@ -337,6 +338,13 @@ async def test_open_dead_letters_are_counted_by_their_cause(watched: Watched) ->
     assert watched.figure("dead_letters_oldest_seconds", process="orders") == 7
     assert watched.figure("raft_snapshot_index") == node.state.index
     assert watched.figure("raft_snapshot_seconds_count") == 1
+    for number in (1, 2):
+        assert watched.figure("dead_letters_recent", process="orders") == 1
+        settled.id = f"{settled.seen_index}.{number}"
+        await node.commit_command(discard_letter=c.DiscardLetter(letter=settled))
+        await watched.cluster.count_dead_letters()
+        await watched.cluster.update()
+    assert not watched.figure("dead_letters_recent", process="orders")
 
 
 async def test_a_leader_that_starts_again_does_not_count_former_waits_anew(node: OneNode) -> None:
@@ -441,3 +449,17 @@ async def test_the_last_failure_is_reported_by_a_follower_and_after_a_restart(
     for voter in (watched, restarted):
         failed_s = voter.figure("execution_last_failure_timestamp_seconds", process="orders")
         assert failed_s == (node.at_ms - S) / S
+    for closed, open_ms in (("e3", node.at_ms - S), ("e2", node.at_ms - 2 * S), ("e1", 0)):
+        node.state.repairs[closed] = RepairRecord(ENVIRONMENT, "orders", is_closed=True)
+        for voter in (watched, restarted):
+            await recent_failures.publish_open(
+                voter.metrics, node.store, node.state, page_size_max=10
+            )
+            assert (
+                voter.figure("execution_open_failure_timestamp_seconds", process="orders")
+                == open_ms / S
+            )
+            assert (
+                voter.figure("execution_last_failure_timestamp_seconds", process="orders")
+                == failed_s
+            )
