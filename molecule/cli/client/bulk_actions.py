@@ -24,7 +24,9 @@ from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX, 
 
 if TYPE_CHECKING:
     from molecule.model.responses.bulk_actions import BulkShape
+    from molecule.model.responses.dead_letters import DeadLetterHead
 
+_PAGE_SIZE: Final = "500"
 _POLL_INTERVAL_S: Final = 0.5
 _CONCLUSIVE_CODES: Final = ("not_found", "purged", "invalid_input")
 """Error codes that are a definite answer about the polled resource. Other polling errors may be
@@ -98,6 +100,19 @@ def is_bulk(execution: str, selection: ExecutionFilter, action: str) -> bool:
             code=ExitCode.WRONG_USAGE,
         )
     return not execution
+
+
+def open_dead_letters(cluster: ClusterClient, query: Mapping[str, str]) -> "list[DeadLetterHead]":
+    """Return all matching open dead letters, oldest first to preserve concurrency key order."""
+    dead_letters: list[DeadLetterHead] = []
+    parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}
+    while True:
+        call = routes.LIST_DEAD_LETTERS.request("find dead letters", query=parameters)
+        page = cluster.request(call).value
+        dead_letters.extend(page["items"])
+        if not page["next"]:
+            return dead_letters[::-1]
+        parameters["cursor"] = page["next"]
 
 
 def run_bulk_action(

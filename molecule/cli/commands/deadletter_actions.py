@@ -33,7 +33,6 @@ from molecule.client.routes import Route
 if TYPE_CHECKING:
     from molecule.model.responses.dead_letters import DeadLetter, DeadLetterHead
 
-_PAGE_SIZE: Final = "500"
 _GROUP_FIELDS: Final = ("process", "step", "error_class", "error_code")
 _PLAN_COLUMNS: Final = (*_GROUP_FIELDS, "letters", "begins_at", "refused")
 
@@ -156,7 +155,7 @@ def _resolve(
             matches = (
                 [_fetch_one(cluster, dead_letter_id)]
                 if dead_letter_id
-                else fetch_open(cluster, query)
+                else for_many.open_dead_letters(cluster, query)
             )
             output.print_status(f"would {action}:")
             kinds = _plan_groups(cluster, resolution, matches)
@@ -170,19 +169,6 @@ def _resolve(
 def _fetch_one(cluster: ClusterClient, dead_letter_id: str) -> "DeadLetterHead":
     call = routes.GET_DEAD_LETTER.request(f"show {dead_letter_id}", dead_letter_id)
     return cluster.request(call).value
-
-
-def fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> "list[DeadLetterHead]":
-    """Return all matching open dead letters, oldest first to preserve concurrency key order."""
-    dead_letters: list[DeadLetterHead] = []
-    parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}
-    while True:
-        call = routes.LIST_DEAD_LETTERS.request("find dead letters", query=parameters)
-        page = cluster.request(call).value
-        dead_letters.extend(page["items"])
-        if not page["next"]:
-            return dead_letters[::-1]
-        parameters["cursor"] = page["next"]
 
 
 def _plan_groups(

@@ -7,11 +7,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.cli.client import output, saved_sheets
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.bulk_actions import BulkOptions, polling_accepted_work
+from molecule.cli.client.bulk_actions import BulkOptions, open_dead_letters, polling_accepted_work
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, confirm
 from molecule.cli.client.polling import pause
-from molecule.cli.commands.deadletter_actions import fetch_open
 from molecule.cli.repair import correction_sheet
 from molecule.cli.repair.correction_sheet import Correction, Sheet
 from molecule.client import operations, routes
@@ -61,7 +60,7 @@ def _open_corrections(
     changed = correction_sheet.corrections(sheet, exported, accepted)
     if not changed:
         raise saved_sheets.refusal(sheet.file, "no row differs from the export; save your edits")
-    open_ids = {one["id"] for one in fetch_open(cluster, {"execution": execution})}
+    open_ids = {one["id"] for one in open_dead_letters(cluster, {"execution": execution})}
     for one in changed:
         if one.dead_letter not in open_ids:
             output.print_status(f"row {one.row}: skipped, as it was already redriven or discarded")
