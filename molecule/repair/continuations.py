@@ -67,7 +67,8 @@ def _plan(  # noqa: PLR0917
     owed: list[StepProfile],
     objections: list[Objection],
 ) -> Plan:
-    order = ordering.check(case, [one for one in owed if one.path not in request.skipped])
+    order = ordering.check(case, request, [one for one in owed if one.path not in request.skipped])
+    objections += ordering.later_loads(case, request)
     left_out = {entry.partition(" ")[0] for entry in case.skipped}
     if moved := tuple(sorted(left_out - case.profile.steps.keys())):
         reason = "these steps were renamed or moved, so they would no longer be left out"

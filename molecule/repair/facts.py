@@ -101,7 +101,9 @@ class NewerWork:
     is_complete: bool = True
     """False if later executions were purged, or are too many to compare."""
     running: str = ""
-    """An unfinished execution with which the repair could race."""
+    """An unfinished repair with which this one could race."""
+    running_newer: str = ""
+    """An unfinished execution with newer data that may concern the same records."""
     completed_read: str = ""
     """A completed execution that read the same source later."""
 

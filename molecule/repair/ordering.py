@@ -6,7 +6,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile, StepProfile
-from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, Risk
+from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects
 
 
@@ -17,7 +17,7 @@ class OrderCheck(NamedTuple):
     objections: list[Objection]
 
 
-def check(case: Case, owed: Iterable[StepProfile]) -> OrderCheck:
+def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> OrderCheck:
     """Compare the steps that would run with the newer work of the process."""
     steps = {one.path: one for one in owed if one.depends_on_order}
     newer, result = case.newer, OrderCheck([], [])
@@ -45,9 +45,28 @@ def check(case: Case, owed: Iterable[StepProfile]) -> OrderCheck:
     elif not newer.is_complete:
         reason = "not all later executions can be compared, so these steps may overwrite newer data"
         result.objections.append(Objection(Risk.OVERWRITE, reason, tuple(steps), advice))
-    if newer.running:
-        result.objections.append(busy(newer.running))
+    if other := newer.running or ("" if request.may_overwrite else newer.running_newer):
+        result.objections.append(busy(other))
     return result
+
+
+def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:
+    """Object to adding rows that a later load of the same source may already have added."""
+    profile, newer = case.profile, case.newer
+    if not (profile.reloads and case.is_load):
+        return
+    # An operator who asks for the stored rows, or for a named source, knows that they are missing.
+    is_rereading = Way.RERUN in request.ways
+    if request.ways and not (is_rereading and profile.has_fixed_source and not case.begins_at):
+        return
+    later = newer.related or newer.running_newer if profile.has_fixed_source else ""
+    if later := later or newer.completed_read:
+        reason = f"execution {later} has read the source since, and may have sent the same rows to"
+        advice = (
+            "if it has, use `molecule repair --dismiss`; if it had other rows, use `execution "
+            "resume` or `deadletter redrive`"
+        )
+        yield Objection(Risk.REPEAT, reason, profile.reloads, advice)
 
 
 def busy(execution: str) -> Objection:

@@ -25,8 +25,9 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     else:
         skipped += case.skipped
         objections += _with_same_keys(case, steps)
+    objections += ordering.later_loads(case, request)
     is_current = case.profile.reads_current and not case.begins_at
-    order = ordering.check(case, [] if is_current else steps)
+    order = ordering.check(case, request, [] if is_current else steps)
     if case.profile.is_mirror and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
     return Plan(
@@ -63,9 +64,11 @@ def _obstacles(case: Case) -> Iterator[Objection]:
     if case.unfinished:
         reason = f"execution {case.unfinished} is still working on the same input"
         yield Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
-    if not (case.ran_to_end or case.position.refusal or case.is_resumed) and _consumers(case):
+    writes = [one.path for one in case.profile.steps.values() if one.kind]
+    early = tuple(path for path in _consumers(case) if path != writes[-1])
+    if early and not (case.ran_to_end or case.begins_at):
         reason = "these steps may have removed rows from the source that were not yet delivered"
-        yield Objection(Risk.REPEAT, reason, _consumers(case))
+        yield Objection(Risk.REPEAT, reason, early)
 
 
 def _finished_once_effects(case: Case) -> dict[str, list[str]]:

@@ -51,7 +51,17 @@ class _Analysis:
             or (one.kind in _MIRRORING and one.depends_on_order and not one.consumes_source)
             for one in writes
         )
+        first = next((one for one in self._every if one.path in definition.rereads.reads), None)
+        reads_once = any(one.saves_progress or one.consumes_source for one in steps.values())
+        following = step_roles.after(self._top, first.path) if first and not reads_once else ()
         return RepairProfile(
+            has_fixed_source=first is not None and _is_fixed(first),
+            reloads=tuple(
+                one.path
+                for one in (steps[each.path] for each in following)
+                if one.kind in _ADDING
+                and not (one.is_refreshed or one.has_own_key or one.removed_by)
+            ),
             steps=steps,
             reads=definition.rereads.reads,
             reads_current=source is not None,

@@ -73,6 +73,10 @@ class RepairProfile:
     """Whether a rerun writes the source's present data, however old its input is."""
     is_mirror: bool = False
     """Whether it also reads the same source each time, and only overwrites its targets."""
+    has_fixed_source: bool = False
+    """Whether every execution reads the same file, query or address."""
+    reloads: tuple[str, ...] = ()
+    """The writes that add a row again each time that an execution reads it."""
     is_ordered: bool = False
     """Whether the process has a concurrency key."""
     is_serial: bool = False

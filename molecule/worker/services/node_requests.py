@@ -261,9 +261,7 @@ async def _evaluate_admission(
         profile = await asyncio.to_thread(repair_profiles.profile_of, process.definition)
         return w.WorkerReply(description=orjson.dumps(profile))
     if request.predictions:
-        writes = await asyncio.to_thread(
-            lambda: [write_prediction.predict(process, one, limits) for one in request.predictions]
-        )
+        writes = await write_prediction.predict(process, request.predictions, limits)
         return w.WorkerReply(description=orjson.dumps(writes, default=tuple))
     if request.HasField("beginning"):
         for content in request.inputs:

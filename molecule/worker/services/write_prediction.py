@@ -3,9 +3,11 @@
 Undisturbed executions therefore record no keys, and those of earlier releases can be compared too.
 """
 
+import asyncio
 import hashlib
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import closing
 from dataclasses import replace
 from itertools import dropwhile
 from typing import Final
@@ -26,6 +28,7 @@ from molecule.model.runtime.repair_profile import PredictedWrite
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.runtime import component_calls
+from molecule.worker.runtime.step_executor import StepExecutor
 
 _INSTRUCTIONS_MAX: Final = 20_000
 
@@ -34,18 +37,25 @@ class _Unpredictable(Exception):
     """The rest of the run depends on more than its input."""
 
 
-def predict(
-    process: RunnableProcess, order: w.RunExecution, limits: Limits
-) -> list[PredictedWrite] | None:
-    """Return the writes of the steps that name their records, or None if they are unknown."""
-    try:
-        return _Prediction(process, order, limits).run()
-    except _Unpredictable:
-        return None
+async def predict(
+    process: RunnableProcess, orders: Iterable[w.RunExecution], limits: Limits
+) -> list[list[PredictedWrite] | None]:
+    """Return each run's writes by the steps that name their records, or None if unknown."""
+    results: list[list[PredictedWrite] | None] = []
+    with closing(StepExecutor()) as steps:
+        for order in orders:
+            try:
+                results.append(await _Prediction(process, order, limits, steps).run())
+            except _Unpredictable:
+                results.append(None)
+    return results
 
 
 class _Prediction:
-    def __init__(self, process: RunnableProcess, order: w.RunExecution, limits: Limits) -> None:
+    def __init__(
+        self, process: RunnableProcess, order: w.RunExecution, limits: Limits, steps: StepExecutor
+    ) -> None:
+        self._steps = steps
         facts = replace(attempt_start.execution_facts(order, settle_ms=0), spreads=False)
         self._interpreter = Interpreter(process, facts, limits)
         self._order, self._now_ms = order, order.submitted_at_ms
@@ -53,7 +63,7 @@ class _Prediction:
         self._every = list(step_roles.nested(process.definition.steps))
         self._writes: dict[tuple[str, str], list[PredictedWrite]] = {}
 
-    def run(self) -> list[PredictedWrite]:
+    async def run(self) -> list[PredictedWrite]:
         documents = payload.decode_documents(self._order.input or b"[]")
         if self._is_isolated or any(
             is_batch(one) or isinstance(one.value, Stored) or one.media_type == SUMMARY_MEDIA_TYPE
@@ -68,7 +78,8 @@ class _Prediction:
             item = waiting.popleft() if waiting else None
             if self._is_end(item):
                 return [one for writes in self._writes.values() for one in writes]
-            event = self._carry_out(item)
+            event = await self._carry_out(item)
+            await asyncio.sleep(0)
         raise _Unpredictable
 
     def _is_end(self, item: instructions.Instruction | None) -> bool:
@@ -80,14 +91,14 @@ class _Prediction:
         rest = dropwhile(lambda one: one is not item.step, self._every)
         return not any(one.writes.records or one.writes.targets for one in rest)
 
-    def _carry_out(self, item: instructions.Instruction | None) -> events.Event:
+    async def _carry_out(self, item: instructions.Instruction | None) -> events.Event:
         match item:
             case instructions.RunStep():
-                outcomes = component_calls.run_step(item)
+                outcomes = await self._steps.run_step(item)
                 return component_calls.step_event(item, outcomes, at_ms=self._now_ms, spent_us=0)
             case instructions.PrepareRequests():
-                requests = component_calls.prepare(item)
-                for document, request in zip(item.documents, requests, strict=True):
+                requests = await self._steps.prepare(item)
+                for document, request in zip(item.documents, requests, strict=False):
                     if isinstance(request, Request) and step_roles.delivers(item.step):
                         writes = self._writes.setdefault((item.step.path, document.id), [])
                         writes += self._writes_of(item.step, document.id, request)

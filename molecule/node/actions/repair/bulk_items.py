@@ -37,6 +37,7 @@ class BulkItems:
     def __init__(self, planning: Planning, action: str, options: Mapping[str, Any]) -> None:
         self._planning, self._sources, self._options = planning, planning.sources, options
         self._request = request_of(options, *WAYS[action])
+        self._rerun: set[str] = set()
         self._dismisses = action == REPAIR and bool(options.get("dismiss"))
 
     async def command(self, actor: Actor, name: str, *, key: str, reason: str) -> c.Command | None:
@@ -48,6 +49,8 @@ class BulkItems:
         can_close = self._sources.state().rules_version >= repairs.RULES
         if plan.way is Way.NOTHING and can_close:
             closing = await commands.closing(actor, item, covered_by=plan.execution, reason=reason)
+            if subject and not plan.execution and await self._has_open_letters(subject):
+                del closing.repair.closes[:]  # The last of them closes it.
             return c.Command(close_failure=closing)
         if subject is None or plan.way in (Way.NOTHING, Way.WAIT, Way.ASK):
             raise refusal("nothing was started", plan)
@@ -92,7 +95,14 @@ class BulkItems:
             return kind, f"for a person to decide, such as {name}: {planner.explain(plan)}"
         line = planner.summary(plan)
         if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
-            line = "to close, because only dead letters are left of them"
+            line = "to close when their dead letters are repaired"
+        elif plan.way is Way.RERUN:
+            line = (
+                "to close, because their input runs again"
+                if plan.execution in self._rerun
+                else line
+            )
+            self._rerun.add(plan.execution)
         return line, line
 
     async def _item(self, name: str) -> View | DeadLetterRow:
@@ -112,10 +122,19 @@ class BulkItems:
         content = inputs.of_dead_letter(item, stored, self._options)
         return await self._planning.dead_letter(item, content, self._request, version)
 
+    async def _has_open_letters(self, subject: Subject) -> bool:
+        letters = self._sources.letters(subject.case.execution, only_open=True)
+        async with contextlib.aclosing(letters):
+            return await anext(letters, None) is not None
+
     def _is_progressing(self, subject: Subject | None) -> bool:
         """Return whether the execution that an item waits for will finish soon by itself."""
         executions = self._sources.state().executions
-        names = (subject.case.unfinished, subject.case.newer.running) if subject else ()
+        names = (
+            (subject.case.unfinished, subject.case.newer.running, subject.case.newer.running_newer)
+            if subject
+            else ()
+        )
         retries = self._sources.state().retries.get(subject.case.origin, ()) if subject else ()
         others = (executions.get(ExecutionId(name)) for name in (*names, *retries))
         moving = (ExecutionState.PENDING, ExecutionState.ASSIGNED)

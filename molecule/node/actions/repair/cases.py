@@ -188,7 +188,7 @@ class CaseReader:
         content: bytes | None,
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
-        if not any(step.depends_on_order for step in profile.steps.values()):
+        if not (profile.reloads or any(step.depends_on_order for step in profile.steps.values())):
             return None, NewerWork()
         owner = owner_of(view)
         index = self._neighbours(owner)
@@ -201,7 +201,7 @@ class CaseReader:
                 origin=view["origin"],
                 begins_at=start,
                 submitted_at_ms=self._sources.state().time_ms,
-                input=content,
+                input=content or b"",
             )
             (own.writes,) = await self._sources.predict(owner, version.id, [run])
         return own, await self._finder.find(index, own, profile, self.planned[owner])

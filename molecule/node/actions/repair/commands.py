@@ -91,7 +91,7 @@ class RepairCommands:
             redrive=c.Redrive(
                 letter=await self.reference(row),
                 edited="document" in fields,
-                reason=fields.get("reason"),
+                reason=fields.get("reason", ""),
                 unless_superseded=not fields.get("repeat"),
             ),
         )

@@ -3,7 +3,7 @@
 import asyncio
 from bisect import bisect_left, insort
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final
@@ -12,6 +12,7 @@ import orjson
 
 from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.data import retention
+from molecule.cluster.rules.scheduling import run_queues
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import PredictedWrite
@@ -81,7 +82,7 @@ class Neighbours:
         self._families: dict[str, Family] = {}
         self._from_ms = self._to_ms = sources.state().time_ms
         self._index, self._write_count = -1, 0
-        self._loading = asyncio.Lock()
+        self.loading = asyncio.Lock()
 
     def is_complete(self, since_ms: int) -> bool:
         """Return whether the index has every execution that has ended since this time."""
@@ -90,7 +91,7 @@ class Neighbours:
 
     async def load(self, since_ms: int, log_index: int) -> None:
         """Extend the index back to a time, and forward to at least a log index."""
-        async with self._loading:
+        async with self.loading:
             state = self._sources.state()
             if log_index > self._index:
                 index, now_ms = state.index, state.time_ms
@@ -131,8 +132,12 @@ class Neighbours:
             for one in state.executions.values()
             if one.process == process and one.environment == environment
             if not part_ids.parent_of(one.id)
+            # The repair of a dead letter runs before the executions that it has kept waiting.
+            if one.attempts or run_queues.key_of(one) not in state.key_holds
         ]
-        running = {one.id: self.running[one.id] for one in own if one.id in self.running}
+        running: dict[str, Neighbour] = {
+            one.id: self.running[one.id] for one in own if one.id in self.running
+        }
         new = [one for one in own if one.id not in running]
         for start in range(0, len(new), _PREDICTED_AT_ONCE):
             part = new[start : start + _PREDICTED_AT_ONCE]
@@ -163,7 +168,11 @@ class Neighbours:
         if profile is None or (_is_clean(view) and (profile.is_mirror or not profile.reads)):
             return True
         past = await self._sources.past(view)
-        steps = (one for one in profile.steps.values() if one.depends_on_order)
+        steps = (
+            one
+            for one in profile.steps.values()
+            if one.depends_on_order or (one.kind and profile.reloads)
+        )
         return any(past.may_have_run(one.path) for one in steps)
 
     def _add(self, view: View, one: Neighbour) -> None:
@@ -177,7 +186,7 @@ class Neighbours:
         if is_whole and view["state"] == ExecutionState.COMPLETED and not view.get("caught_errors"):
             insort(self.completed_reads, one, key=_AGE)
 
-    async def _with_writes(self, views: list[View]) -> list[Neighbour]:
+    async def _with_writes(self, views: Sequence[View]) -> list[Neighbour]:
         result = [await self.describe(view) for view in views]
         batch: list[tuple[Neighbour, w.RunExecution]] = []
         size_bytes = 0

@@ -1,5 +1,6 @@
 """Find the writes that a repair could overwrite, and the executions with which it could race."""
 
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final
 
@@ -28,13 +29,14 @@ class NewerWorkFinder:
         writes = None
         if own.writes is not None:
             writes = {write: await self._newer(index, own, write) for write in own.writes}
-        others = (*index.running.values(), *planned)
+        racing = list(_racing(own, (*index.running.values(), *planned), profile))
         return NewerWork(
             writes=writes,
             related=index.related.newer_than(own),
             unpredicted=index.unpredicted.newer_than(own),
             is_complete=index.is_complete(own.age[0]),
-            running=next((one.id for one in others if _may_race(own, one, profile)), ""),
+            running=next((one.id for one in racing if one.is_repair), ""),
+            running_newer=next((one.id for one in racing if one.age > own.age), ""),
             completed_read=await self._completed_read(index, own, profile),
         )
 
@@ -84,7 +86,9 @@ class NewerWorkFinder:
     async def _completed_read(
         self, index: Neighbours, own: Neighbour, profile: RepairProfile
     ) -> str:
-        later = since(index.completed_reads if profile.is_mirror else [], own.age)
+        later = since(
+            index.completed_reads if profile.is_mirror or profile.reloads else [], own.age
+        )
         for other in islice(later, _COMPARED_MAX):
             if other.age == own.age:
                 break
@@ -96,13 +100,16 @@ class NewerWorkFinder:
         return ""
 
 
-def _may_race(own: Neighbour, other: Neighbour, profile: RepairProfile) -> bool:
-    is_newer = other.age > own.age
-    if not is_newer and (not other.is_repair or (other.is_queued and other.labels == own.labels)):
-        return False
-    is_related = not (own.labels and other.labels and own.labels.isdisjoint(other.labels))
-    if own.writes is None or other.writes is None:
-        return is_related
+def _racing(
+    own: Neighbour, others: Iterable[Neighbour], profile: RepairProfile
+) -> Iterator[Neighbour]:
     has_unnamed = any(s.depends_on_order and not s.names_records for s in profile.steps.values())
-    records = {write.record for write in own.writes}
-    return (has_unnamed and is_related) or any(one.record in records for one in other.writes)
+    records = {write.record for write in own.writes or ()}
+    for other in others:
+        is_before = other.is_queued and other.labels == own.labels
+        if other.age <= own.age and (is_before or not other.is_repair):
+            continue
+        is_related = not (own.labels and other.labels and own.labels.isdisjoint(other.labels))
+        is_unknown = has_unnamed or own.writes is None or other.writes is None
+        if (is_unknown and is_related) or any(one.record in records for one in other.writes or ()):
+            yield other

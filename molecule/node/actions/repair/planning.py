@@ -76,7 +76,10 @@ class Repairs:
         return index
 
     def _forget(self, owner: Owner) -> None:
-        del self._indexes[owner]
+        if self._indexes[owner][0].loading.locked():
+            self._neighbours(owner)
+        else:
+            del self._indexes[owner]
 
 
 @dataclass(frozen=True, slots=True)

@@ -176,3 +176,31 @@ async def test_a_dismissal_runs_nothing_and_lasts_as_long_as_the_history():
         purge = c.PurgeEnded(epoch=node.state.epoch, horizons=[horizon], slice_max=9)
         await node.commit_command(purge_ended=purge)
         assert not node.state.repairs
+
+
+@pytest.mark.parametrize("target", ["pay", "ledger"])
+async def test_a_load_that_was_submitted_again_is_not_repaired_as_well(target):
+    async with player_of(Plan("file", (target,))) as player:
+        player.targets.refuse(target, [0])
+        await player.change(())
+        player.targets.refuse()
+        await player.node.submit({})
+        await player.node.settle()
+        (item,) = await player.repair_all()
+        assert "--dismiss" in item["detail"]
+        with pytest.raises(Conflict, match="may have sent the same rows"):
+            await player.node.retry(item["item"])
+        await player.node.bulk("retry")
+        assert player.targets.rows(target) == player.changes
+
+
+async def test_a_repair_runs_before_the_executions_that_its_dead_letter_holds_up():
+    plan = Plan("ordered events", ("mirror",), "dead_letter")
+    async with player_of(plan) as player:
+        process = plan.process(2)
+        process["options"]["on_dead_letter"] = "hold_key"
+        await player.node.apply(player.targets.files(process))
+        await fail(player, "mirror")
+        await player.node.submit({"id": 1, "price": 6})
+        await player.repair_all()
+        assert player.targets.rows("mirror") == [(1, 6)]
