@@ -84,7 +84,7 @@ class Player:
         rows = [(*row, version) for version, row in enumerate(prices, len(self.changes))]
         self.changes += rows
         values = [dict(zip(("id", "price", "version"), row, strict=True)) for row in rows]
-        inputs = [values] if self.plan.source == "batches" else [[one] for one in values]
+        inputs = [values] if "batches" in self.plan.source else [[one] for one in values]
         for row in rows:
             self.targets.sql("REPLACE INTO source VALUES (?, ?, ?)", row)
         for given in [[{}]] if self.plan.is_load else inputs:
@@ -156,6 +156,8 @@ class Player:
             self.targets.payments += set(self.changes) - set(self.targets.payments)
             step = "in-pay/pay" if self.plan.block else "pay"
             await self.node.bulk("repair", await self._execution_of(name), skip=[step])
+        elif "for its whole list: clear." in advice:  # Each document is a whole order.
+            await self.node.bulk("repair", await self._execution_of(name), overwrite=True)
         else:
             raise AssertionError(f"no way out: {question}")
 

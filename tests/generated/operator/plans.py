@@ -55,6 +55,7 @@ _SOURCES = {
     "events": [],
     "ordered events": [],
     "batches": [],
+    "deduplicated batches": [{"id": "new", "type": "dedup", "key": "version"}],
     "file": [_READ | {"statement": "SELECT * FROM source"}],
     "full": [_READ | {"statement": "SELECT * FROM source"}],
     "cursor": [_READ | {"statement": "SELECT * FROM source", "cursor": "version"}],
@@ -83,7 +84,7 @@ class Plan:
 
     @property
     def is_load(self):
-        return bool(_SOURCES[self.source])
+        return any(step["id"] == "read" for step in _SOURCES[self.source])
 
     def process(self, revision):
         steps = [_CLEARS[self.clear]] if "stock" in self.writes else []
