@@ -59,6 +59,9 @@ class DocumentsPort(Protocol):
     async def put_with_digest(self, digest: str, payload: bytes, awaits: str | None, /) -> object:
         """Store a document durably. Raises `InvalidInput` if the bytes do not match `digest`."""
 
+    async def missing(self, digests: Collection[str]) -> tuple[str, ...]:
+        """Return the digests that are not stored here."""
+
     async def pin(self, digests: Collection[str]) -> frozenset[str]:
         """Return the digests that are stored here, and protect them from deletion for an hour."""
 

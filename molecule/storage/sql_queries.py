@@ -185,7 +185,8 @@ def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tu
         f"OR {readable} AND {body_field('error', cipher)} {like}))"
     )
     key_values += (_as_json(search.in_journal),)
-    return condition, pattern, *processes, *key_values, prefilter, pattern, *processes, pattern
+    values: list[Any] = [pattern, *processes, *key_values, prefilter, pattern, *processes, pattern]
+    return condition, *tuple(values)
 
 
 def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:

@@ -3,7 +3,6 @@
 import re
 from typing import Any, Final
 
-from molecule.component.writes import SENDS
 from molecule.connectors.as2.connector import As2
 from molecule.sdk import (
     CallContext,
@@ -18,6 +17,8 @@ from molecule.sdk import (
     Spec,
     StepContext,
     Stored,
+    WriteKind,
+    Writes,
     data_error,
     operation,
     to_json,
@@ -82,7 +83,7 @@ _HEADER_LENGTH_MAX: Final = 255
 class As2Send:
     """Sends at most once, because some AS2 servers process a repeated Message-ID again."""
 
-    writes = SENDS
+    writes = Writes(WriteKind.SEND)
     effect = Effect.ONCE
     was_idempotent = True
     polls_outcome = True

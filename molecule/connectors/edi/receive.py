@@ -9,7 +9,6 @@ from functools import partial
 from itertools import takewhile
 from typing import Any, Final
 
-from molecule.component.writes import APPENDS
 from molecule.connectors.edi import incoming
 from molecule.connectors.edi.ledger import Ledger
 from molecule.connectors.edi.matching import Verdict
@@ -33,6 +32,8 @@ from molecule.sdk import (
     StepContext,
     StepError,
     Stored,
+    WriteKind,
+    Writes,
     data_error,
     operation,
 )
@@ -115,7 +116,7 @@ class _Progress:
 class EdiReceive:
     """Reads the bytes or string that a transport received."""
 
-    writes = APPENDS
+    writes = Writes(WriteKind.APPEND)
     effect = Effect.IDEMPOTENT
     default_output = "replace"
 

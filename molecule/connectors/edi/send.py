@@ -5,7 +5,6 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.writes import SENDS
 from molecule.connectors.edi.characters import check_characters
 from molecule.connectors.edi.ledger import Ledger, fingerprint
 from molecule.connectors.edi.outgoing import Outgoing
@@ -24,6 +23,8 @@ from molecule.sdk import (
     Spec,
     StepContext,
     StepError,
+    WriteKind,
+    Writes,
     data_error,
     operation,
 )
@@ -97,7 +98,7 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
 class EdiSend:
     """Records an interchange, and starts its transport once the bytes are checkpointed."""
 
-    writes = SENDS
+    writes = Writes(WriteKind.SEND)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

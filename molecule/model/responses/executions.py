@@ -211,12 +211,14 @@ class Repeats(TypedDict):
     is not listed. Unless `is_complete` is true, further steps may have had an effect. If any step
     was `compensated`, a retry with the same effect keys is rejected. `should_resume` means that
     the execution failed after such a step, and is not a load, whose retry has its own safeguards.
+    `is_planned` means that the cluster itself keeps a retry from repeating these steps.
     """
 
     execution: Metadata[str]
     steps: Metadata[list[str]]
     compensated: Metadata[list[str]]
     should_resume: NotRequired[Metadata[bool]]
+    is_planned: NotRequired[Metadata[bool]]
     is_complete: Metadata[bool]
 
 

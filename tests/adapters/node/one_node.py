@@ -38,7 +38,7 @@ PACKAGE = b"package of orders"
 SETTINGS = b'{"environment":"test","values":{},"connections":{},"triggers":{}}'
 SETTINGS_DIGEST = hashlib.sha256(SETTINGS).hexdigest()
 WITHIN_S = 60.0
-_STEPS = ("pay", "each/tell", "tell", "send", "write")
+_STEPS = ("pay", "each/tell", "tell", "send", "keep", "store")
 PROFILE = RepairProfile(
     steps={path: StepProfile(path=path, index=at) for at, path in enumerate(_STEPS)}
 )

@@ -6,6 +6,7 @@ from typing import Final
 
 import orjson
 
+from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.encoding import lossless_json, quoted_secrets
 from molecule.model.errors import NotFound, Unavailable
@@ -148,6 +149,7 @@ class StepQueries:
             "steps": list(past.once),
             "compensated": list(past.undone),
             "should_resume": has_failed_midway and not is_load,
+            "is_planned": self._state().rules_version >= repairs.RULES,
             "is_complete": past.is_complete,
         }
 

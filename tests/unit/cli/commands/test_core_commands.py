@@ -193,30 +193,23 @@ def test_retry_submits_a_new_execution_under_a_key(
     assert (call.retry_of, call.submissions[0].idempotency_key) == ("e7", "again")
 
 
-@pytest.mark.parametrize("steps", [[], ["pay"]])
-def test_retry_warns_only_of_possible_effects(
-    shell: Shell, service: FakeGatewayService, steps: list[str]
-) -> None:
-    service.resources["repeats/e7"] = {"steps": steps, "compensated": []}
-    result = shell.run("execution", "retry", "e7")
+@pytest.mark.parametrize("is_planned", [True, False])
+def test_retry_resumes_by_itself_only_if_the_cluster_would_repeat(shell, service, is_planned):
+    service.resources["repeats/e7"] = {"should_resume": True, "is_planned": is_planned}
+    service.resources["resume_execution/e7"] = {"refused": "", "step": "send"}
 
-    assert (result.code, "the retry repeats pay" in result.stderr) == (0, bool(steps))
+    assert shell.run("execution", "retry", "e7", "--yes").code == 0
+    assert any(hasattr(call, "retry_of") for call in service.calls) == is_planned
+    assert any(hasattr(call, "action") for call in service.calls) != is_planned
 
 
-@pytest.mark.parametrize(
-    ("flags", "refused", "started"),
-    [((), "", ["resume"]), ((), "it timed out", []), (("--yes",), "", ["retry"])],
-)
-def test_retry_repeats_a_once_effect_only_on_request(shell, service, flags, refused, started):
-    repeats = {"execution": "e7", "steps": ["pay"], "compensated": [], "should_resume": True}
-    service.resources["repeats/e7"] = repeats
-    service.resources["resume_execution/e7"] = {"refused": refused, "step": "send"}
-    result = shell.run("execution", "retry", "e7", *flags)
-
-    actions = [json.loads(call.json) for call in service.calls if hasattr(call, "action")]
-    resumes = ["resume" for fields in actions if not fields["plan"]]
-    assert resumes + ["retry" for call in service.calls if hasattr(call, "retry_of")] == started
-    assert (result.code, "retry e7 --yes" in result.stderr) == (int(not started), not started)
+def test_repair_needs_a_selection_and_yes_allows_no_repeat(shell, service):
+    service.resources["begin_bulk/"] = {"items": 0}
+    assert shell.run("repair").code == shell.run("repair", "e7", "--dismiss").code == 2
+    for flags in (["--yes"], ["--repeat", "--skip", "pay"]):
+        assert shell.run("repair", "e7", *flags).code == 0
+    options = [json.loads(call.json)["options"] for call in service.forwarded]
+    assert options == [{}, {"repeat": True, "skip": ["pay"]}]
 
 
 def test_the_plan_of_a_retry_starts_nothing(shell: Shell, service: FakeGatewayService) -> None:

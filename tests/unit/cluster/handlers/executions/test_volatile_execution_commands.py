@@ -55,7 +55,7 @@ def test_a_recorded_one_has_every_field_that_a_kept_one_has() -> None:
     replica.submit("e1")
     kept = execution_json.execution_view(replica.state, replica.execution("e1"))
     (row,) = say(replica, record()).changes.history
-    assert set(kept) - set(row.view) == {"blocked_by_key"}
+    assert set(kept) - set(row.view) == {"blocked_by_key", "serial"}
 
 
 def test_an_invalid_record_refuses_the_whole_command() -> None:
