@@ -13,7 +13,9 @@ class WrittenRecord(NamedTuple):
 
     key: str
     fields: tuple[str, ...] | None = ()
-    """The fields that it sets. Empty means the whole record, and None an unknown part of it."""
+    """The fields that it sets. Empty means the whole record. Use None for an unknown part, and for
+    a conditional write, whose refusal may be what keeps later steps from running.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,11 @@ from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
 from molecule.repair import ordering
 from molecule.repair.facts import Case, DeadLetter, Objection, Plan, RepairRequest, Risk, Way
 
+UNREADABLE: Final = Objection(
+    Risk.IMPOSSIBLE,
+    "the record could not be read",
+    advice="give the corrected record with `molecule repair --corrections` or `deadletter redrive`",
+)
 _RUN_ALL: Final = "correct the source and run all of it again, or start after those steps (--from)"
 
 
@@ -39,8 +44,7 @@ def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
     if problem := start_problem(case.profile, letter, request):
         objections.append(Objection(Risk.IMPOSSIBLE, problem))
     if letter.is_unreadable and not request.is_corrected:
-        advice = "redrive it with the corrected record, or fix the file and discard it"
-        objections.append(Objection(Risk.IMPOSSIBLE, "the record could not be read", (), advice))
+        objections.append(UNREADABLE)
     for first in owed[:1]:
         objections += _whole_lists(case, letter, first)
         # An operator who names a step is assumed to have checked what ran before it.

@@ -78,9 +78,9 @@ def busy(execution: str) -> Objection:
 def _is_obsolete(write: PredictedWrite, later: Iterable[NewerWrite]) -> bool:
     """Return whether newer writes have certainly replaced every field of a write."""
     fields = [one.fields for one in later if one.is_certain and one.fields is not None]
-    if () in fields:
-        return True
-    return bool(fields) and write.fields is not None and set(write.fields) <= set().union(*fields)
+    if not fields or write.fields is None:
+        return False
+    return () in fields or set(write.fields) <= set().union(*fields)
 
 
 def performed(

@@ -36,7 +36,8 @@ def plan(case: Case, request: RepairRequest) -> Plan:
                 return candidate
             if all(one.risk is Risk.BUSY for one in open_):
                 return replace(candidate, way=Way.WAIT, objections=open_)
-    best = min(candidates, key=_severity)
+    needs_correction = (one for one in candidates if one.objections == (continuations.UNREADABLE,))
+    best = next(needs_correction, None) or min(candidates, key=_severity)
     open_ = tuple(one for one in best.objections if one.risk not in accepted)
     return replace(best, way=Way.ASK, objections=open_)
 

@@ -94,7 +94,7 @@ class BaseWrite:
         self.checks_same_path = is_repeatable and fails_on_same_path(config)
         self.writes = Writes(
             WriteKind.OVERWRITE if is_repeatable else WriteKind.APPEND,
-            records=named_by("path"),
+            records=named_by("path", is_whole=self._if_exists == "replace"),
             is_private=self._path.includes("$execution.id"),
         )
         if not is_repeatable:

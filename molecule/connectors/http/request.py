@@ -11,7 +11,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.component.writes import SENDS, Writes, named_by
+from molecule.component.writes import SENDS, Writes, WrittenRecord
 from molecule.connectors.http import body_errors, request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
@@ -253,4 +253,11 @@ def _declared_writes(method: str, path: Template | None) -> Writes:
     # A path that does not end with a value may be a collection, whose key is in the body.
     parts = path.shape.parts if path and isinstance(path.shape, StringTemplate) else ("",)
     is_whole = method != "PATCH" and not isinstance(parts[-1], str)
-    return Writes(_KINDS[method], records=named_by("path", is_whole=is_whole))
+
+    def records(request: Request) -> list[WrittenRecord]:
+        is_conditional = any(name.lower().startswith("if-") for name in request.body["headers"])
+        return [
+            WrittenRecord(request.body["path"], () if is_whole and not is_conditional else None)
+        ]
+
+    return Writes(_KINDS[method], records=records)

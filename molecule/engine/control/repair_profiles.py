@@ -69,7 +69,10 @@ class _Analysis:
             is_ordered=self._is_ordered,
             is_serial=self._is_ordered and definition.options.concurrency_limit <= 1,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
-            is_scheduled=definition.trigger.type == "schedule",
+            is_scheduled=definition.trigger.type == "schedule"
+            and not any(
+                one.may_read(name) for one in self._every for name in ("trigger", "parent")
+            ),
             undoes=any(one.undo for one in self._every),
             needs_file=tuple(
                 one.path

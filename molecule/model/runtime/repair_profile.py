@@ -84,6 +84,7 @@ class RepairProfile:
     has_one_record: bool = False
     """Whether an execution's business keys describe all that it writes."""
     is_scheduled: bool = False
+    """Whether a schedule starts the process, and no step reads the time that it fired for."""
     undoes: bool = False
     needs_file: tuple[str, ...] = ()
     """The steps that would take a record that the trigger set aside for its whole file."""

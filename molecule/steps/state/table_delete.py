@@ -67,7 +67,11 @@ class TableDelete:
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
-        self.writes = Writes(WriteKind.DELETE, (config.text("table"),), named_by("key"))
+        self.writes = Writes(
+            WriteKind.DELETE,
+            (config.text("table"),),
+            named_by("key", is_whole=config.text("if") == "always"),
+        )
         self._key = config.expression("key")
         self._if = config.text("if")
         self._equals = config.optional_template("equals")

@@ -100,7 +100,11 @@ class TablePut:
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
-        self.writes = Writes(WriteKind.OVERWRITE, (config.text("table"),), named_by("key"))
+        self.writes = Writes(
+            WriteKind.OVERWRITE,
+            (config.text("table"),),
+            named_by("key", is_whole=config.text("if") == "always"),
+        )
         self._key = config.expression("key")
         self._value = config.optional_template("value")
         self._unique = config.expressions("unique")

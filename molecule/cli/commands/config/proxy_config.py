@@ -9,14 +9,15 @@ off and replaced still reports that it is ready.
 from collections.abc import Collection, Mapping
 from typing import Final
 
+from molecule.client.routes import READINESS_PATH
+
 _FIRST_RELAY_PORT: Final = 17_443
-_READY: Final = "/readyz"
-_ACTIVE: Final = "/readyz?location=active"
+_ACTIVE: Final = f"{READINESS_PATH}?location=active"
 
 
 def haproxy(cluster: str, nodes: Mapping[str, str], *, standby: Collection[str], port: int) -> str:
     """Return a complete `haproxy.cfg`. `nodes` maps node names to HTTPS addresses."""
-    backends, rule = _haproxy_backend(cluster, "nodes", nodes, standby, _READY), ""
+    backends, rule = _haproxy_backend(cluster, "nodes", nodes, standby, READINESS_PATH), ""
     if promoted := {node: address for node, address in nodes.items() if node in standby}:
         backends += _haproxy_backend(cluster, "promoted", promoted, (), _ACTIVE)
         rule = f"    use_backend {cluster}-promoted if {{ nbsrv({cluster}-promoted) gt 0 }}\n"
@@ -136,7 +137,7 @@ upstream {name} {{
     server {address} max_fails=0;
     keepalive 32;
 }}
-{_nginx_relay(name, listen, _READY)}"""
+{_nginx_relay(name, listen, READINESS_PATH)}"""
 
 
 def _nginx_relay(name: str, listen: str, probe: str) -> str:

@@ -204,3 +204,31 @@ async def test_a_repair_runs_before_the_executions_that_its_dead_letter_holds_up
         await player.node.submit({"id": 1, "price": 6})
         await player.repair_all()
         assert player.targets.rows("mirror") == [(1, 6)]
+
+
+async def test_a_conditional_write_that_guards_a_payment_is_never_left_out():
+    plan = Plan("events", ("ledger", "pay"))
+    async with player_of(plan) as player:
+        process = plan.process(2)
+        guard = {"id": "guard", "type": "table.put", "table": "paid", "key": "id", "if": "absent"}
+        process["steps"].insert(1, guard)
+        await player.node.apply(player.targets.files(process))
+        await fail(player, "ledger")
+        await player.change([(1, 5)])
+        await player.repair_all()
+        assert player.targets.rows("pay") == [(1, 5, 1)]
+
+
+async def test_a_put_is_left_out_only_if_a_newer_one_had_its_path():
+    plan = Plan("events", ("pay",))
+    async with player_of(plan) as player:
+        process = plan.process(2)
+        del process["steps"][0]["write_kind"]
+        process["steps"][0] |= {"method": "PUT", "path": "/prices/${id}"}
+        await player.node.apply(player.targets.files(process))
+        player.targets.refuse("pay", [1, 2])
+        await player.change([(1, 5), (2, 5)])
+        player.targets.refuse()
+        await player.change([(1, 6)])
+        await player.node.bulk("retry")
+        assert player.targets.rows("pay") == [(1, 6, 2), (2, 5, 1)]
