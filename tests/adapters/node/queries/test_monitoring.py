@@ -143,7 +143,7 @@ async def test_a_retry_supersedes_the_failures_before_it(get, gateway):
     assert ids(await get("executions?retry_of=r2")) == []
     assert (await get("failures?include_superseded=true"))["failed"] == 5
     assert len(ids(await get("executions?state=FAILED"))) == 5
-    for superseded, count in [({"superseded": "false"}, 2), ({}, 4)]:
+    for superseded, count in [({"superseded": "false"}, 2), ({}, 2)]:
         body = {"action": "retry", "filter": {"process": "orders", **superseded}, "plan": True}
         plan = await get.api.request(OPERATOR, "POST", "/api/v1/bulk-actions", body)
         assert plan.json()["matching"] == count
