@@ -28,7 +28,7 @@ def record_calls(state: ClusterState, command: wire.RecordCalls, changes: Change
     opens on the first failed probe. If none is configured, an outage opens the automatic breaker.
     """
     connection = state.connections.get((command.environment, command.connection))
-    if connection is None and command.outage:
+    if connection is None and command.outage and command.environment in state.environments:
         # A version that was never activated has configured no gates.
         connection = Connection(command.environment, GatePolicy(command.connection))
     # Without a breaker, only outages and the results of probes are reported.
