@@ -14,6 +14,7 @@ from chaos.checks import (
     i8_recovery,
     i9_leaks,
     i10_exactly_once,
+    repairs,
 )
 from molecule.chaos.checks import checker
 from molecule.chaos.checks.result import CheckResult
@@ -37,5 +38,7 @@ CHECKS: Final[dict[str, checker.Check]] = {
 def check_history(history: History) -> CheckResult:
     """Run all checks on a history that the harness recorded."""
     return checker.check_history(
-        history, extra_checks=CHECKS.values(), find_gaps=coverage.find_coverage_gaps
+        history,
+        extra_checks=(*CHECKS.values(), repairs.violations),
+        find_gaps=coverage.find_coverage_gaps,
     )

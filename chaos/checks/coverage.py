@@ -13,6 +13,7 @@ from chaos.checks import (
     i5_key_ordering,
     i7_registers,
     i9_leaks,
+    repairs,
 )
 from chaos.failover_times import measure_failovers
 from molecule.chaos.checks.evidence_gaps import kinds_never_injected
@@ -71,6 +72,7 @@ def count_events(history: History) -> dict[str, int]:
         "held": len(history.each(Held)),
         "firings": sum(len(due.nominal_at_ms) for due in history.each(Due)),
         "deployments": len(history.each(Deployed)),
+        "repairs": repairs.count_repairs(history),
     }
 
 
@@ -83,6 +85,7 @@ def find_coverage_gaps(history: History) -> tuple[CoverageGap, ...]:
             _stale_command_gaps(history),
             _phase_gaps(history),
             _evidence_gaps(history),
+            repairs.coverage_gaps(history),
         )
     )
 
@@ -107,6 +110,7 @@ _SHORTFALL_MESSAGES: Final = {
     "messages": "too few messages were published to a broker",
     "held": "too few effects are stored on real servers",
     "deployments": "too few deployments were accepted",
+    "repairs": "too few repairs started",
 }
 
 

@@ -90,6 +90,10 @@ def _check_unrequested(history: History) -> Iterator[Violation]:
     requested = {ask.idempotency_key for ask, _ in history.execution_requests}
     for execution, reports in history.endings.items():
         key = reports[0].idempotency_key
+        process = history.header.processes.get(reports[0].process)
+        if process is not None and process.is_repaired:
+            # The cluster chooses the key of a repair, so the request is that of its origin.
+            key = history.endings.get(reports[0].origin, reports)[0].idempotency_key
         if not reports[0].schedule and key not in requested:
             yield i1_violation(
                 "an execution was never submitted",

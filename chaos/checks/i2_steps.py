@@ -34,7 +34,8 @@ def violations(history: History) -> tuple[Violation, ...]:
         timeline = history.timelines.get(execution)
         committed = _committed_counts(timeline)
         completed = [ending for ending in reports if ending.state is ExecutionState.COMPLETED]
-        if completed:
+        # `repairs.py` checks the steps that an execution shares with its repairs.
+        if completed and not declared.is_repaired:
             results += _check_completed(
                 completed, declared, effect_lines=effect_lines, timeline=timeline
             )

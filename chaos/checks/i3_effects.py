@@ -5,7 +5,8 @@ arrived at the recording target. I1 checks for effects of unknown executions, an
 effects.
 
 Invariant: an operator's retry is a new execution with the same origin and may repeat effects, so
-one arrival per execution is allowed.
+one arrival per execution is allowed. `repairs.py` allows only one in all if the operator never
+consents to a repeat.
 """
 
 from collections import Counter, defaultdict

@@ -10,13 +10,24 @@ import httpx2
 
 from chaos.runner.requests import record_request
 from molecule.chaos.history.recorder import HistoryRecorder
-from molecule.chaos.history.records import Answered, Cancel, Outcome, Read, Submit, Swap, Write
+from molecule.chaos.history.records import (
+    Answered,
+    Cancel,
+    Outcome,
+    Read,
+    Repair,
+    Submit,
+    Swap,
+    Write,
+)
 from molecule.model.runtime.execution_states import ExecutionState
 
 ENVIRONMENT = "chaos"
 TABLE = "registers"
 TIMEOUT_S = 20.0
 """The default request timeout."""
+_REPAIR_TIMEOUT_S = 3.0
+"""Shorter than most faults, so that a command is repeated while its outcome is unknown."""
 
 
 @dataclass(slots=True)
@@ -72,6 +83,26 @@ class Client:
             Cancel(execution=execution),
             lambda: self.http.post(url, json={}),
             _state_fields,
+        )
+
+    async def repair(self, ask: Repair) -> Answered:
+        """Send one repair command to a random node, without consent to any risk."""
+        body: dict[str, Any] = {}
+        match ask.command:
+            case "retry" | "resume":
+                path, result = f"executions/{ask.subject}/{ask.command}", "execution"
+            case "redrive":
+                path, result = f"deadletters/{ask.subject}/redrive", "redriven_as"
+            case "repair":
+                path, result = "bulk-actions", ""
+                body = {"action": "repair", "filter": {"process": ask.subject}}
+        url = f"{self.rng.choice(self.urls)}/api/v1/{path}"
+        return await record_request(
+            self.recorder,
+            self.name,
+            ask,
+            lambda: self.http.post(url, json=body, timeout=_REPAIR_TIMEOUT_S),
+            lambda response: {"execution": response.json().get(result) or ""},
         )
 
     async def read(self, name: str) -> Answered:

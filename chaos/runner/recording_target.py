@@ -16,6 +16,7 @@ import asyncio
 import hashlib
 import itertools
 import random
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
@@ -70,6 +71,8 @@ class RecordingTarget:
     """Returns the node that owns the client end of a connection; empty if unknown."""
     response_hooks: list[ResponseHook] = field(default_factory=list)
     """Hooks that delay responses. Only faults change this list."""
+    refusals: Counter[tuple[str, str]] = field(default_factory=Counter)
+    """The number of further calls that get a permanent error, by step and name."""
     _senders: WeakKeyDictionary[asyncio.BaseTransport, str] = field(
         default_factory=WeakKeyDictionary
     )
@@ -103,6 +106,10 @@ class RecordingTarget:
             self.hits += 1
             headers = {"Retry-After": "0"}  # tells the caller that the request had no effect
             return web.json_response({"why": "injected failure"}, status=503, headers=headers)
+        call = request.match_info["step"], request.match_info["name"]
+        if self.refusals[call]:
+            self.refusals[call] -= 1
+            return web.json_response({"why": "refused"}, status=422)
         key = request.headers.get("Idempotency-Key", "")
         is_new = request.path.startswith("/plain/") or key not in self._keys
         self._keys.add(key)

@@ -36,6 +36,7 @@ from chaos.workloads import ticks
 from chaos.workloads.base import (
     EFFECT_TIMEOUT_MAX_S,
     STEP_TIMEOUT_S,
+    LeavesFailures,
     StoresEffects,
     Workload,
     WorkloadContext,
@@ -177,7 +178,9 @@ class Run:
         await deploy(cluster, files, ENVIRONMENT)
         on_ms = (began_ms, _wall_ms())
         stopping = asyncio.Event()
-        context = WorkloadContext(cluster, self.recorder, random.Random(rng.random()), stopping)
+        context = WorkloadContext(
+            cluster, self.recorder, random.Random(rng.random()), stopping, self.trouble
+        )
         usage_monitor = resource_usage.ProcessMonitor(cluster, self.recorder)
         watching = [
             asyncio.create_task(self._watch_leaders(cluster)),
@@ -202,9 +205,11 @@ class Run:
             stopping.set()
             # Wait for every workload, so that each request gets its response record.
             self.trouble += await collect_failures(working, "a workload")
-        self.trouble += context.trouble
         await self._disable_triggers(cluster, workloads, on_ms=on_ms)
         self.report("fault injection has finished; waiting for the remaining work")
+        for workload in workloads:
+            if isinstance(workload, LeavesFailures):
+                await workload.finish(context)
         if not await final_reads.wait_until_drained(cluster):
             self.report("the backlog did not drain in time")
         self.recorder.add(r.PhaseBegan, phase=Phase.FINAL)

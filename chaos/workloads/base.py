@@ -108,6 +108,14 @@ class StoresEffects(Protocol):
         """Record the effects that the servers store at the end of the run."""
 
 
+@runtime_checkable
+class LeavesFailures(Protocol):
+    """A workload whose work is complete only after a final repair."""
+
+    async def finish(self, context: WorkloadContext) -> None:
+        """Repair the open failures, after the faults and the clients have stopped."""
+
+
 async def run_clients(
     context: WorkloadContext, client_loop: ClientLoop, names: Iterable[str]
 ) -> None:

@@ -14,6 +14,7 @@ from chaos.workloads.lanes import Lanes
 from chaos.workloads.loads import Loads
 from chaos.workloads.messages import Messages
 from chaos.workloads.orders import Orders
+from chaos.workloads.payments import Payments
 from chaos.workloads.probes import Probes
 from chaos.workloads.registers import Registers
 from chaos.workloads.ticks import Ticks
@@ -32,6 +33,7 @@ _FACTORIES: Final[Mapping[str, Callable[[], Workload]]] = {
     "ticks": Ticks,
     "bookings": Bookings,
     "messages": Messages,
+    "payments": Payments,
 }
 NAMES: Final = (*_FACTORIES, Deploys.name)
 MEMBERS: Final = "members"

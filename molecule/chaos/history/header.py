@@ -52,6 +52,8 @@ class DeclaredProcess(Value):
     """The process returns its input document as its result."""
     may_fail: bool = False
     """Executions may end as FAILED. Otherwise they must complete or be cancelled."""
+    is_repaired: bool = False
+    """An operator repairs every failure, so several executions may share the steps of one input."""
 
 
 class Demands(Value):
@@ -85,6 +87,8 @@ class Demands(Value):
     """The minimum number of effects found on real servers at the end of the run."""
     deployments: int = Field(default=0, ge=0)
     """The minimum number of deployments that were accepted under load."""
+    repairs: int = Field(default=0, ge=0)
+    """The minimum number of executions that retries, resumes and redrives returned under load."""
 
 
 class Bounds(Value):

@@ -31,6 +31,7 @@ from molecule.chaos.history.records import (
     Phase,
     PhaseBegan,
     Read,
+    Repair,
     Show,
     Submit,
     Swap,
@@ -210,7 +211,7 @@ class History:
                     reports.append((operation.answered.execution, state, operation))
                 case Cancel(execution=execution) | Show(execution=execution):
                     reports.append((execution, state, operation))
-                case Publish() | Read() | Write() | Swap():
+                case Publish() | Repair() | Read() | Write() | Swap():
                     pass
         return tuple(reports)
 

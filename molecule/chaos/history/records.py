@@ -77,6 +77,17 @@ class Cancel(Value):
     execution: str
 
 
+RepairCommand = Literal["retry", "resume", "redrive", "repair"]
+
+
+class Repair(Value):
+    """Retry or resume an execution, redrive a dead letter, or repair a process in bulk."""
+
+    action: Literal["repair"] = "repair"
+    command: RepairCommand
+    subject: str
+
+
 class Show(Value):
     """Read the state of an execution."""
 
@@ -112,7 +123,7 @@ class Swap(Value):
 
 
 ClientRequest = Annotated[
-    Submit | Publish | Cancel | Show | Read | Write | Swap, Field(discriminator="action")
+    Submit | Publish | Cancel | Repair | Show | Read | Write | Swap, Field(discriminator="action")
 ]
 
 
@@ -136,7 +147,7 @@ class Answered(Record):
     code: str = ""
     """The error code of the response, or the reason why there was no response."""
     execution: str = ""
-    """The execution ID, if a submission was accepted."""
+    """The execution ID, if a submission or a single repair was accepted."""
     state: ExecutionState | None = None
     """The state of the execution at the time of the response."""
     value: JsonValue = None

@@ -22,6 +22,7 @@ from molecule.chaos.history.records import (
     Phase,
     PhaseBegan,
     Read,
+    Repair,
     Show,
     Submit,
     Swap,
@@ -117,7 +118,7 @@ def _missing_field(ask: ClientRequest, answer: Answered) -> str:
             return "" if answer.state is not None else "state"
         case Swap():
             return "" if answer.matched is not None else "match"
-        case Publish() | Read() | Write():
+        case Publish() | Repair() | Read() | Write():
             return ""
 
 
