@@ -55,6 +55,7 @@ from tests.bench.growth import workload as growth
 from tests.bench.hybrid import workload as hybrid
 from tests.bench.loads import comparison as loads
 from tests.bench.loads import jobs as load_jobs
+from tests.bench.loads import overhead
 from tests.bench.migration import workloads as migration
 from tests.bench.peer import comparison, executions, installer, restate_install
 from tests.bench.schemas import workload as schemas
@@ -128,6 +129,7 @@ _SELF_CONTAINED: Final = {
     edi_interchanges.NAME: edi_interchanges.measure,
     schemas.NAME: schemas.measure,
     lakehouse.NAME: lakehouse.measure,
+    overhead.NAME: overhead.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -164,6 +166,7 @@ _DESCRIPTIONS: Final = {
     "schemas": "loading a schema, and reading, checking and mapping with one",
     "capture": "change capture from MariaDB or MySQL, compared with PostgreSQL",
     "lakehouse": "a PostgreSQL table into Delta and Iceberg, compared with dlt (one node)",
+    "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
@@ -261,7 +264,9 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
         default=30,
         help="duration of a throughput run in `map-and-calls` and --peer restate (default: 30)",
     )
-    parser.add_argument("--rounds", type=int, default=5, help="rounds of `events` (default: 5)")
+    parser.add_argument(
+        "--rounds", type=int, default=5, help="rounds of `events` and `overhead` (default: 5)"
+    )
     parser.add_argument(
         "--runs", type=int, help="runs of each workload (default: 3), or pairs (default: 5)"
     )

@@ -20,7 +20,7 @@ import httpx2
 
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder, node_processes
-from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
 from molecule.cli.local.local_cluster import LocalCluster
 from tests.bench import machine, processes
 from tests.bench.load import Job, LoadResult
@@ -78,7 +78,7 @@ class BenchCluster:
             install_extension(self.extension_folder)
         await self.target.start()
         place = cluster_folder.create((self.folder / "cluster").resolve(), self._layout)
-        self.local = LocalCluster(place)
+        self.local = self.opened(place)
         self._client = self.local.client(timeout_s=90.0)
         self.nodes = {node.id: node for node in place.nodes}
         try:
@@ -102,6 +102,10 @@ class BenchCluster:
         await self.target.stop()
 
     # ---- nodes
+
+    def opened(self, place: ClusterFolder) -> LocalCluster:
+        """Return the object that starts the nodes."""
+        return LocalCluster(place)
 
     async def start_all(self) -> None:
         """Start all stopped nodes and wait until every node is ready."""

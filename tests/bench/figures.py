@@ -18,7 +18,7 @@ class Scale:
     throughput_s: float = 30.0
     """The duration of each throughput run in `map-and-calls` and the comparison with Restate."""
     rounds: int = 5
-    """The number of rounds in `events`."""
+    """The number of rounds in `events` and `overhead`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,7 +40,7 @@ async def measure(
     """Measure the jobs `runs` times at each size."""
     with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
         async with running(Path(folder)) as targets, BenchCluster(Path(folder), layout) as site:
-            loads = _Loads(site, targets)
+            loads = LoadRunner(site, targets)
             await loads.deploy()
             loads.use_new_input(_WARM_UP_ROWS)
             await loads.run(jobs.PLAIN)
@@ -53,7 +53,7 @@ async def measure(
                     )
 
 
-async def _compare(loads: "_Loads", figures: Figures, names: list[str], rows: int) -> None:
+async def _compare(loads: "LoadRunner", figures: Figures, names: list[str], rows: int) -> None:
     async def run(job: str) -> _Usage:
         usage = await loads.run(job)
         memory = Goal(job, f"{rows:,} rows, worker memory", "MB", worst=_MEMORY_MB_MAX)
@@ -76,7 +76,7 @@ async def _compare(loads: "_Loads", figures: Figures, names: list[str], rows: in
         before = after
 
 
-class _Loads:
+class LoadRunner:
     """Runs and verifies one job at a time."""
 
     def __init__(self, site: BenchCluster, targets: Targets) -> None:
@@ -84,7 +84,7 @@ class _Loads:
         self._ids = range(0)
         self._expected: dict[str, Checksums] = {}
 
-    async def deploy(self) -> None:
+    async def deploy(self, language: int = 2) -> None:
         targets, name = self._targets, servers.ENVIRONMENT
         connections = {
             "files": {"root": str(targets.files)},
@@ -101,7 +101,7 @@ class _Loads:
             "connections": connections,
             "triggers": {"watched-folder": "on"},
         }
-        files = jobs.repository() | {f"environments/{name}.yaml": json.dumps(settings)}
+        files = jobs.repository(language) | {f"environments/{name}.yaml": json.dumps(settings)}
         await self._site.post(self._node, "/apply", {"files": files}, environment=name)
 
     def use_new_input(self, rows: int) -> None:
