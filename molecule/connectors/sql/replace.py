@@ -16,6 +16,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
@@ -91,7 +92,7 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class SqlReplace:
+class SqlReplace(ListTraits):
     """Writes all documents of the step with one commit."""
 
     effect = Effect.IDEMPOTENT

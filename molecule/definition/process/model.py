@@ -13,6 +13,7 @@ from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Request
+from molecule.component.list_traits import ListTraits
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
@@ -143,6 +144,7 @@ class StepNode:
     intents_per_commit: int | None = field(default=None, kw_only=True)
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
+    traits: ListTraits = field(default_factory=ListTraits, kw_only=True, compare=False)
     output: Output = Output(OutputMode.REPLACE)
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE

@@ -83,7 +83,7 @@ def _hides_delivery(step: StepNode) -> bool:
             or "finally" in step.paths
             or bool(step.undo)
         )
-    is_joint = getattr(step.component, "writes_jointly", False) and not step.appends_list
+    is_joint = step.traits.writes_jointly and not step.appends_list
     return (
         is_joint
         or step.writes.kind in (WriteKind.REPLACE, WriteKind.CLEAR)

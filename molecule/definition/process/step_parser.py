@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.config import Config
+from molecule.component.list_traits import traits_of
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
@@ -291,9 +292,10 @@ class StepParser:
             verify=verify,
             intents_per_commit=fields.intents_per_commit(),
             writes=fields.writes(declared_by(instance) if is_operation else UNDECLARED),
+            traits=traits_of(instance),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),
             when_empty=fields.when_empty(reads=_replaces_document(instance))
-            or (WhenEmpty.RUN if getattr(instance, "runs_when_empty", False) else None),
+            or (WhenEmpty.RUN if traits_of(instance).runs_when_empty else None),
             guard=scope.guard if spec.connection else NO_GATE,
             undo=self._undo(node, where, StepScope(path, undo=True), effect),
             variables_read=frozenset(self.reader.engine.read),  # After all expressions are parsed.

@@ -38,12 +38,12 @@ def combines(step: StepNode) -> bool:
 
 def replaces_rows(step: StepNode) -> bool:
     """Return whether the step deletes the rows of its target that its list lacks."""
-    return needs_all_rows(step) or bool(getattr(step.component, "runs_when_empty", False))
+    return needs_all_rows(step) or step.traits.runs_when_empty
 
 
 def needs_all_rows(step: StepNode) -> bool:
     """Return whether the step is a replacement that no row may miss, even after a handled error."""
-    return bool(getattr(step.component, "needs_all_rows", False))
+    return step.traits.needs_all_rows
 
 
 def flattens(step: StepNode) -> bool:

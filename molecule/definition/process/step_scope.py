@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from molecule.component.list_traits import traits_of
 from molecule.definition.process.model import OnError, StepNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
@@ -43,7 +44,7 @@ class StepScope:
         is_handled = self.catching or self.verify or self.undo or self.message_batch
         if getattr(component, "fails_alone", False) and not is_handled:
             return OnError.FAIL_DOCUMENT
-        if getattr(component, "needs_all_rows", False):
+        if traits_of(component).needs_all_rows:
             return OnError.FAIL
         if hasattr(component, "joins_rows") and not is_handled:
             # A failed execution would load the rows that have been committed a second time.

@@ -50,7 +50,7 @@ def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
 
 def carry(run: Run, sequence: Sequence, node: StepNode) -> Literal["", "start", "resume"]:
     """Return how a list step, such as `running_total`, shares its state with redrives."""
-    if not (run.facts.has_key_sets and getattr(node.component, "carries_state", False)):
+    if not (run.facts.has_key_sets and node.traits.carries_state):
         return ""
     block = sequence.parent
     while isinstance(block, Paths | Try | Branches):

@@ -201,7 +201,7 @@ def _is_foreach(node: StepNode) -> bool:
 
 
 def _has_total(node: StepNode) -> bool:
-    return bool(getattr(node.component, "carries_state", False))
+    return node.traits.carries_state
 
 
 def _effects_despite_failure(around: list[StepNode]) -> Iterator[str]:

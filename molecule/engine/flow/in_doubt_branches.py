@@ -327,7 +327,7 @@ def _takes_whole_list(step: StepNode) -> bool:
     """Return True if the step, or one nested in it outside a `foreach`, takes the whole list."""
     if step.spec.per == "list":
         return step.kind != "operation" and not getattr(step.component, "sees_each", False)
-    if getattr(step.component, "writes_jointly", False):
+    if step.traits.writes_jointly:
         return True
     inside = () if step.spec.per == "block:each" else chain(*step.paths.values())
     return any(map(_takes_whole_list, inside))

@@ -10,6 +10,7 @@ from molecule.component.batches.list_step import BatchListStep
 from molecule.component.batches.mapping import names_for
 from molecule.component.config import Config
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
@@ -80,7 +81,7 @@ def _digest(value: Any) -> str:
         ),
     ),
 )
-class RunningTotal(BatchListStep):
+class RunningTotal(BatchListStep, ListTraits):
     """Adds up in list order."""
 
     carries_state = True

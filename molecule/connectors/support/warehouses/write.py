@@ -16,6 +16,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import APPENDS, Writes
@@ -66,7 +67,7 @@ _FIELDS: Final = {
 }
 
 
-class Write(TableStep):
+class Write(TableStep, ListTraits):
     """Writes all documents of a step, each a row or a list of rows."""
 
     effect = Effect.IDEMPOTENT

@@ -80,7 +80,7 @@ def _always_reaches(block: StepNode, step: StepNode) -> bool:
 def _replacements_of_input(steps: Sequence[StepNode]) -> Iterator[StepNode]:
     """Yield the replacements that come before any step which fetches other rows."""
     for step in (step for top in steps for step in top.all_steps()):
-        if getattr(step.component, "runs_when_empty", False):
+        if step.traits.runs_when_empty:
             yield step
         elif step.kind == "operation" and step.output.mode is not OutputMode.KEEP:
             return
@@ -91,9 +91,8 @@ def _replacements_of_single_rows(steps: Sequence[StepNode]) -> Iterator[StepNode
     for step in step_roles.nested(steps):
         if step_roles.may_split(step):
             return
-        write = step.component
         if step_roles.needs_all_rows(step) and not (
-            write.has_fixed_target and write.runs_when_empty
+            step.component.has_fixed_target and step.traits.runs_when_empty
         ):
             yield step
 

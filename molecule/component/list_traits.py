@@ -1,0 +1,28 @@
+"""The declarations of how a component treats its step's list as a whole."""
+
+
+class ListTraits:
+    """Base class of the components that change one of these defaults."""
+
+    writes_jointly: bool = False
+    """One request writes all documents of the step; see `JointOperation`."""
+    runs_when_empty: bool = False
+    """The step runs even without documents, because its list replaces the target's rows."""
+    needs_all_rows: bool = False
+    """The step is a replacement that no row may miss, even after a handled error."""
+    accepts_lost_rows: bool = False
+    """The user allows such a replacement although rows were set aside before it."""
+    carries_state: bool = False
+    """The result for a document depends on the earlier ones, so a redrive needs their state."""
+
+
+def traits_of(component: object) -> ListTraits:
+    """Return the declarations of a component."""
+    if isinstance(component, ListTraits):
+        return component
+    # An extension sets the released attributes without this base class.
+    traits = ListTraits()
+    traits.writes_jointly = bool(getattr(component, "writes_jointly", False))
+    traits.runs_when_empty = bool(getattr(component, "runs_when_empty", False))
+    traits.carries_state = bool(getattr(component, "carries_state", False))
+    return traits
