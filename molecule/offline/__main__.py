@@ -21,12 +21,12 @@ from molecule.offline import (
     replica_reader,
     restore,
     restore_plan,
-    standby_import,
     standby_rejoin,
     survivor_recovery,
     wrap_key,
 )
 from molecule.offline.restore import ReplayTarget
+from molecule.offline.standby_import.command import import_executions
 from molecule.telemetry import logs
 from molecule.vault import master_keys
 from molecule.vault.storage_key import StorageKey
@@ -110,7 +110,7 @@ async def _rejoin(request: Request) -> dict[str, Any]:
 
 async def _import(request: Request) -> dict[str, Any]:
     config = NodeConfig.model_validate_json(request["config"])
-    return await standby_import.import_executions(config, completed=request["completed"])
+    return await import_executions(config, completed=request["completed"])
 
 
 async def _wrap_key(request: Request) -> dict[str, Any]:

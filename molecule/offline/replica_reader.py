@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.entry_changes import HistoryRow, Row
+from molecule.cluster.state.entry_changes import HistoryRow, Row, TimelineRow
 from molecule.model.errors import DamagedData, InvalidConfig
 from molecule.model.runtime.storage_cipher import KEY_FILE, PLAINTEXT, StorageCipher
 from molecule.raft.model.configuration import Configuration
@@ -78,8 +78,10 @@ class StoredReplica:
     machine: StateMachine
     unflushed_history: tuple[HistoryRow, ...] = ()
     """The executions that finished in entries which the state file does not include."""
-    unflushed_inputs: Mapping[str, Payload | None] = field(default_factory=dict)
-    """The inputs that those entries stored or deleted, by execution."""
+    unflushed_payloads: Mapping[tuple[str, str], Payload | None] = field(default_factory=dict)
+    """The payloads that those entries stored or deleted, by owner and slot."""
+    unflushed_events: Mapping[str, list[TimelineRow]] = field(default_factory=dict)
+    """Their timeline events, by execution."""
 
     @property
     def configuration(self) -> Configuration:
@@ -160,15 +162,18 @@ def _read_once(folder: Path, cipher: StorageCipher) -> StoredReplica:
             f"journal starts: restore {_STATE}, or inspect another voter"
         )
     history: list[HistoryRow] = []
-    inputs: dict[str, Payload | None] = {}
+    payloads: dict[tuple[str, str], Payload | None] = {}
+    events: dict[str, list[TimelineRow]] = {}
     for index in range(machine.index + 1, journal.last_index + 1):
         term, entry = journal.entry(index)
         # Entries that are not state machine commands still advance the log index.
         data = entry[1:] if entry[:1] == memory_log.COMMAND else b""
         changes = machine.apply_entry(index, term, data).changes
         history += changes.history
-        inputs |= {row.owner: row.payload for row in changes.payloads if row.slot == "input"}
-    return StoredReplica(identity, journal, machine, tuple(history), inputs)
+        payloads |= {(row.owner, row.slot): row.payload for row in changes.payloads}
+        for event in changes.timeline:
+            events.setdefault(event.execution, []).append(event)
+    return StoredReplica(identity, journal, machine, tuple(history), payloads, events)
 
 
 def _load_machine(state_file: Path, cipher: StorageCipher) -> StateMachine:

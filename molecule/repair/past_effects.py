@@ -38,6 +38,18 @@ class PastEffects:
         """Return whether an idempotent step may have had an effect."""
         return step in self.affected or self.was_interrupted or not self.is_complete
 
+    def as_facts(self) -> dict[str, Any]:
+        """Return the summary as the timeline of an imported execution stores it."""
+        return {
+            "once": self.once,
+            "affected": list(self.affected),
+            "received": dict(self.received),
+            "passed": dict(self.passed),
+            "expanded": sorted(self.expanded),
+            "undone": list(self.undone),
+            "is_complete": self.is_complete,
+        }
+
     def merge(self, other: "PastEffects") -> None:
         """Add the summary of another execution."""
         for step, keys in other.once.items():
@@ -72,6 +84,8 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
                 del intents.get(facts["effect"], [])[-1:]
         elif kind == "step":
             _add_run(past, facts, refused_step)
+        elif kind == "imported":
+            past.merge(_from_facts(facts["performed"]))
         elif kind == "taken_back":
             past.undone[facts["step"]] = None
         past.is_complete &= kind != "truncated"
@@ -80,6 +94,18 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
             past.once.setdefault(step, {})[key] = key in done
             past.affected[step] = None
     return past
+
+
+def _from_facts(facts: Mapping[str, Any]) -> PastEffects:
+    return PastEffects(
+        once=facts["once"],
+        affected=dict.fromkeys(facts["affected"]),
+        received=Counter(facts["received"]),
+        passed=Counter(facts["passed"]),
+        expanded=set(facts["expanded"]),
+        undone=dict.fromkeys(facts["undone"]),
+        is_complete=facts["is_complete"],
+    )
 
 
 def _add_run(past: PastEffects, facts: Mapping[str, Any], refused_step: str) -> None:

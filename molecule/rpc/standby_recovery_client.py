@@ -44,6 +44,13 @@ class RecoveryClient:
         request = wire.FenceRequest(generation=generation)
         await self._each(nodes, lambda stub: stub.Fence(request, timeout=self._within_s))
 
+    async def list_erasures(self, node: str, address: str, since_ms: int) -> wire.ErasureList:
+        """Return the erasures since a time. Raises `MoleculeError`."""
+        request = wire.ListErasuresRequest(since_ms=since_ms)
+        return await self._call(
+            node, address, lambda stub: stub.ListErasures(request, timeout=self._within_s)
+        )
+
     async def import_execution(
         self, node: str, address: str, submission: c.SubmitExecution
     ) -> wire.ImportReply:

@@ -114,11 +114,13 @@ class ErasureQueries:
     ) -> list[tuple[str, str]]:
         """Return the id and process of the executions that may have a key without an index entry.
 
-        Before `journaled_ms`, executions took their keys from their first document only.
+        Before `journaled_ms`, executions took their keys from their first document only. So does
+        an execution that no node of this cluster has run.
         """
         keyed = "SELECT 1 FROM journal_parts WHERE execution = h.execution AND key_bytes"
         is_indexed = (
             f"iif(EXISTS ({keyed}), EXISTS ({keyed} AND instr({self._plain('content')}, ?4)), "  # noqa: S608
+            f"""NOT instr({self._plain("h.body")}, CAST('"node":""' AS BLOB)) AND """
             "submitted_at_ms >= ?5 AND EXISTS "
             "(SELECT 1 FROM history_track AS t WHERE t.execution = h.execution AND +t.name = ?2))"
         )

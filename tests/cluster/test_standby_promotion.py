@@ -7,8 +7,10 @@ import pytest
 
 from chaos.locations.cluster import PRIMARY, TwoLocations
 from molecule.api.routes.cluster.standby_recovery import StandbyPromotion
+from molecule.model.runtime.storage_cipher import KEY_FILE
 from tests.cluster.cluster import MOVED_WITHIN_S
 from tests.cluster.polling import retry_until_success, wait_for
+from tests.cluster.processes import ENVIRONMENT
 from tests.cluster.test_standby import LARGE, start_switchover, status_becomes
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -32,6 +34,13 @@ async def import_outcomes(cluster: TwoLocations, *options: str) -> list[str]:
     return [each["outcome"] for each in json.loads(done.stdout)["executions"]]
 
 
+async def repair_imported(cluster: TwoLocations, execution: str) -> None:
+    done = await cluster.molecule("repair", "--error", "imported", "--yes", at="s1")
+    assert done.returncode == 0, done.stdout + done.stderr
+    shown = await cluster.read(f"executions/{execution}", at="s1")
+    await cluster.all_completed([shown["repaired_by"]], at="s1")
+
+
 async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
     async with TwoLocations(tmp_path, primary=1, standby=1) as cluster:
         await cluster.recorder.start()
@@ -40,6 +49,9 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
         await retry_until_success(
             lambda: cluster.post("/api/v1/standby/protection", {"mode": "on"}, at="n1")
         )
+        encrypt = ("environment", "encryption", "enable", ENVIRONMENT, "--yes", "--wait")
+        encrypted = await cluster.molecule(*encrypt, at="n1")
+        assert encrypted.returncode == 0, encrypted.stderr
         before = await cluster.accepted("once", "pay.before", at="n1", text=LARGE)
         await cluster.all_completed([before], at="s1")
         for node in ("n1", "s1"):
@@ -78,7 +90,17 @@ async def test_promotion_fencing_rejoin_and_failback(tmp_path: Path) -> None:
         await cluster.wait_until_standby(PRIMARY)
         assert (await cluster.molecule(*rejoin, at="s1")).stdout == rejoined.stdout
         assert await import_outcomes(cluster) == ["present", "imported"]
-        await cluster.all_completed([stranded], at="s1")
+        old_data = Path(json.loads(rejoined.stdout)["nodes"][0]["old_data"])
+        files = [file for file in old_data.rglob("*") if file.is_file()]
+        assert old_data / KEY_FILE in files
+        assert not any(LARGE[:200].encode() in file.read_bytes() for file in files)
+        await repair_imported(cluster, stranded)
+        records = (await cluster.read("audit", at="s1"))["items"]
+        assert [
+            (each["actor"], each["target"])
+            for each in records
+            if each["operation"] == "import_execution"
+        ] == [("node:n1", stranded)]
         assert await import_outcomes(cluster) == ["present", "present"]
         assert await cluster.accepted("once", "pay.stranded", at="s1", text=LARGE + "!") == stranded
 
@@ -117,10 +139,10 @@ async def test_callers_wait_for_the_standby_and_an_import_repeats_no_effect(tmp_
             "standby", "rejoin", "--config", str(cluster.place("n1").config), at="s1"
         )
         await cluster.wait_until_standby(PRIMARY)
-        assert await import_outcomes(cluster) == ["skipped"]
-        assert await import_outcomes(cluster, "--completed") == ["imported"]
-        await cluster.becomes(
-            lost, lambda shown: shown["state"] in ("COMPLETED", "IN_DOUBT"), what="checked", at="s1"
-        )
+        assert await import_outcomes(cluster) == ["recorded"]
+        await cluster.all_completed([lost], at="s1")
+        assert (await cluster.get(f"/api/v1/executions/{lost}/result", at="s1")).status_code == 200
+        retry = await cluster.molecule("execution", "retry", lost, at="s1")
+        assert "must not happen twice" in retry.stderr
         assert await cluster.accepted("once", "pay.lost", at="s1") == lost
         assert list(cluster.recorder.counts("pay").values()) == [1, 1]

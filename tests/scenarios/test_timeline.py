@@ -11,12 +11,13 @@ from molecule.model.effect import TAKES_BACK
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.runner import Runner
 from tests.scenarios.script import parse
-from tests.unit.cluster.builders import Replica
+from tests.unit.cluster.builders import ENVIRONMENT, Replica
 
 HERE = Path(__file__).parent
 PAGE = HERE.parents[1] / "docs" / "reference" / "timeline.md"
 NO_OWNER = (
     "accepted",
+    "imported",
     "cancel",
     "ended",
     "refused",
@@ -81,6 +82,17 @@ def of_deadlines() -> Iterable[TimelineRow]:
     yield from replica.end("e1", token).changes.timeline
 
 
+def of_an_import() -> Iterable[TimelineRow]:
+    command = wire.SubmitExecution(
+        execution="e1",
+        idempotency_key="key",
+        environment=ENVIRONMENT,
+        process="orders",
+        imported=wire.ImportedExecution(state="FAILED", effects=b"{}"),
+    )
+    return Replica().result(submit_execution=command).changes.timeline
+
+
 def told_on_the_page() -> dict[str, set[str]]:
     found = {}
     for line in PAGE.read_text().splitlines():
@@ -95,7 +107,11 @@ def told_on_the_page() -> dict[str, set[str]]:
 def test_every_documented_event_kind_occurs_with_its_documented_facts() -> None:
     played: dict[str, set[str]] = defaultdict(set)
     for row in chain(
-        of_scenarios(), of_steps_and_answers(), of_ends_without_room(), of_deadlines()
+        of_scenarios(),
+        of_steps_and_answers(),
+        of_ends_without_room(),
+        of_deadlines(),
+        of_an_import(),
     ):
         played[row.kind] |= set(row.facts)
         assert row.index > 0, row

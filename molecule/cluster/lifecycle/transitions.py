@@ -383,6 +383,27 @@ def complete_without_slot(
     retention.retain(state, execution, changes, result=result, serial=state.serial_last)
 
 
+def record_imported(
+    state: ClusterState,
+    execution: Execution,
+    version: Version,
+    changes: Changes,
+    *,
+    target: ExecutionState,
+    error: Mapping[str, str],
+    result: PayloadSummary,
+) -> None:
+    """Put an execution from a replaced primary into the history. No subscriber is notified."""
+    state.keys[execution.idempotency_key] = execution.id
+    state.totals["accepted"] += 1
+    state.counts[target] += 1
+    execution.state, execution.changed_at_ms = target, state.time_ms
+    changes.transitions.append(Transition(execution.id, None, target, {}))
+    _record_end(state, execution, changes, displayed=error)
+    dedup_window.remember(state, execution, version, changes)
+    retention.retain(state, execution, changes, result=result, serial=state.serial_last)
+
+
 def _remove_finished(
     state: ClusterState, execution: Execution, changes: Changes, *, result: PayloadSummary
 ) -> None:

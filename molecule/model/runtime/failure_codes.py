@@ -190,6 +190,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "an operator marked the execution as failed",
         "no action is needed; an operator made this decision",
     ),
+    "imported": (
+        "a replaced primary accepted the execution, and left its work undelivered",
+        "run `molecule repair`",
+    ),
     "in_doubt": (
         "it is unknown whether an effect happened",
         "check the target system, then run `molecule execution resolve`",

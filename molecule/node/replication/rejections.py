@@ -171,6 +171,7 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     # Erasure and legal holds
     "legal_hold": (Conflict, "the legal hold {hold} protects this data: release the hold first"),
     "erasure_outdated": (Conflict, "the data changed during the erasure: repeat the erasure"),
+    "import_outdated": (Conflict, "an erasure was made during the import: repeat the import"),
     # Bulk actions
     "bulks_running": (
         Conflict,

@@ -2,17 +2,16 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
-from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.restore import generation_row
-from molecule.model.errors import Conflict, Forbidden
+from molecule.model.errors import Forbidden
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.standby.fencing import Fencing
-from molecule.node.submission.submitter import Submitter
+from molecule.node.standby.import_receiver import ImportReceiver
 from molecule.raft.model import configuration
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc import identity
@@ -20,8 +19,6 @@ from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import standby_recovery_pb2 as wire
 from molecule.wire.v1.standby_recovery_pb2_grpc import StandbyRecoveryServicer
-
-_COMMIT_S: Final = 10.0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,7 +30,7 @@ class RecoveryService(StandbyRecoveryServicer):
     store: StateStore
     access: PeerAccess
     fencing: Fencing
-    submitter: Submitter
+    imports: ImportReceiver
 
     async def Inspect(self, request: wire.InspectRequest, _context: Any) -> wire.ReplicaReport:  # noqa: N802
         """Describe this replica."""
@@ -78,18 +75,16 @@ class RecoveryService(StandbyRecoveryServicer):
         return wire.FenceReply()
 
     async def ImportExecution(self, request: c.SubmitExecution, _context: Any) -> wire.ImportReply:  # noqa: N802
-        """Accept an execution that only the replaced primary had, unless it is already known."""
+        """Record an execution that only the replaced primary had, unless it is already known."""
         self._require_member()
-        if self.state().rules_version < imported_executions.RULES:
-            raise Conflict("an import needs rules version 10: run `molecule upgrade finalize`")
-        if await self._knows(ExecutionId(request.execution)):
-            return wire.ImportReply(present_as=request.execution)
-        result = await self.submitter.commit(request, within_s=_COMMIT_S)
-        if result.refusal is None:
-            return wire.ImportReply(present_as=result.execution if result.repeated_key else "")
-        if result.refusal.retryable:
-            raise result.refusal
-        return wire.ImportReply(refusal=result.refusal.message)
+        return await self.imports.accept(identity.caller().name, request)
+
+    async def ListErasures(  # noqa: N802
+        self, request: wire.ListErasuresRequest, _context: Any
+    ) -> wire.ErasureList:
+        """Return the erasures that an import must apply first."""
+        self._require_member()
+        return self.imports.erasures(request.since_ms)
 
     def _require_member(self) -> None:
         caller = identity.caller()

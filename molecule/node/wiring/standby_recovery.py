@@ -7,6 +7,7 @@ from molecule.config import NodeConfig
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.standby.fencing import Fencing
+from molecule.node.standby.import_receiver import ImportReceiver
 from molecule.node.standby.promotion import StandbyPromoter
 from molecule.node.standby.recovery_service import RecoveryService
 from molecule.node.submission.submitter import Submitter
@@ -57,6 +58,6 @@ class RecoveryComponents:
             store=store,
             access=access,
             fencing=self.fencing,
-            submitter=submitter,
+            imports=ImportReceiver(self._state, store, submitter),
         )
         server.register(add_StandbyRecoveryServicer_to_server, service)

@@ -2502,18 +2502,59 @@ class ImportedExecution(_message.Message):
 
     BODY_FINGERPRINT_FIELD_NUMBER: _builtins.int
     MAY_HAVE_RUN_FIELD_NUMBER: _builtins.int
+    STATE_FIELD_NUMBER: _builtins.int
+    IS_OPEN_FIELD_NUMBER: _builtins.int
+    ACCEPTED_AT_MS_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    ATTEMPTS_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    EFFECTS_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
+    IS_INPUT_ERASED_FIELD_NUMBER: _builtins.int
+    ERASURES_INDEX_FIELD_NUMBER: _builtins.int
+    AUDIT_FIELD_NUMBER: _builtins.int
     body_fingerprint: _builtins.bytes
     """Replaces `body_digest`, of which a replica keeps only this."""
     may_have_run: _builtins.bool
+    """An unrelated execution may have had the same input."""
+    state: _builtins.str
+    """The final state in which the execution is recorded."""
+    is_open: _builtins.bool
+    """It still needs a repair."""
+    accepted_at_ms: _builtins.int
+    serial: _builtins.int
+    """Orders the executions of one millisecond."""
+    attempts: _builtins.int
+    caught_errors: _builtins.int
+    effects: _builtins.bytes
+    """JSON, which only the repair planner interprets."""
+    is_input_erased: _builtins.bool
+    erasures_index: _builtins.int
+    """The erasures up to this log index have been applied."""
+    @_builtins.property
+    def result(self) -> Global___Payload: ...
+    @_builtins.property
+    def audit(self) -> Global___AuditEvent: ...
     def __init__(
         self,
         *,
         body_fingerprint: _builtins.bytes = ...,
         may_have_run: _builtins.bool = ...,
+        state: _builtins.str = ...,
+        is_open: _builtins.bool = ...,
+        accepted_at_ms: _builtins.int = ...,
+        serial: _builtins.int = ...,
+        attempts: _builtins.int = ...,
+        caught_errors: _builtins.int = ...,
+        effects: _builtins.bytes = ...,
+        result: Global___Payload | None = ...,
+        is_input_erased: _builtins.bool = ...,
+        erasures_index: _builtins.int = ...,
+        audit: Global___AuditEvent | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["audit", b"audit", "result", b"result"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_fingerprint", b"body_fingerprint", "may_have_run", b"may_have_run"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "attempts", b"attempts", "audit", b"audit", "body_fingerprint", b"body_fingerprint", "caught_errors", b"caught_errors", "effects", b"effects", "erasures_index", b"erasures_index", "is_input_erased", b"is_input_erased", "is_open", b"is_open", "may_have_run", b"may_have_run", "result", b"result", "serial", b"serial", "state", b"state"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

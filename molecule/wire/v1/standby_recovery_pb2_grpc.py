@@ -60,6 +60,11 @@ class StandbyRecoveryStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
                 _registered_method=True)
+        self.ListErasures = channel.unary_unary(
+                '/molecule.wire.v1.StandbyRecovery/ListErasures',
+                request_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ListErasuresRequest.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ErasureList.FromString,
+                _registered_method=True)
 
 
 class StandbyRecoveryServicer:
@@ -94,7 +99,14 @@ class StandbyRecoveryServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ImportExecution(self, request, context):
-        """Accepts an execution that only the replaced primary had. This call needs a leader.
+        """Records an execution that only the replaced primary had. This call needs a leader.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListErasures(self, request, context):
+        """Returns the erasures that an import must apply first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -127,6 +139,11 @@ def add_StandbyRecoveryServicer_to_server(servicer, server):
                     servicer.ImportExecution,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.SerializeToString,
+            ),
+            'ListErasures': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListErasures,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ListErasuresRequest.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ErasureList.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -264,6 +281,33 @@ class StandbyRecovery:
             '/molecule.wire.v1.StandbyRecovery/ImportExecution',
             molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
             molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListErasures(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.StandbyRecovery/ListErasures',
+            molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ListErasuresRequest.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ErasureList.FromString,
             options,
             channel_credentials,
             insecure,

@@ -41,7 +41,9 @@ class StandbyRecoveryStub:
     Fence: _grpc.UnaryUnaryMultiCallable[_standby_recovery_pb2.FenceRequest, _standby_recovery_pb2.FenceReply]
     """Stops a replica of an earlier generation."""
     ImportExecution: _grpc.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]
-    """Accepts an execution that only the replaced primary had. This call needs a leader."""
+    """Records an execution that only the replaced primary had. This call needs a leader."""
+    ListErasures: _grpc.UnaryUnaryMultiCallable[_standby_recovery_pb2.ListErasuresRequest, _standby_recovery_pb2.ErasureList]
+    """Returns the erasures that an import must apply first."""
 
 @_typing.type_check_only
 class StandbyRecoveryAsyncStub(StandbyRecoveryStub):
@@ -55,7 +57,9 @@ class StandbyRecoveryAsyncStub(StandbyRecoveryStub):
     Fence: _aio.UnaryUnaryMultiCallable[_standby_recovery_pb2.FenceRequest, _standby_recovery_pb2.FenceReply]  # type: ignore[assignment]
     """Stops a replica of an earlier generation."""
     ImportExecution: _aio.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]  # type: ignore[assignment]
-    """Accepts an execution that only the replaced primary had. This call needs a leader."""
+    """Records an execution that only the replaced primary had. This call needs a leader."""
+    ListErasures: _aio.UnaryUnaryMultiCallable[_standby_recovery_pb2.ListErasuresRequest, _standby_recovery_pb2.ErasureList]  # type: ignore[assignment]
+    """Returns the erasures that an import must apply first."""
 
 class StandbyRecoveryServicer(metaclass=_abc_1.ABCMeta):
     @_abc_1.abstractmethod
@@ -96,6 +100,14 @@ class StandbyRecoveryServicer(metaclass=_abc_1.ABCMeta):
         request: _commands_pb2.SubmitExecution,
         context: _ServicerContext,
     ) -> _typing.Union[_standby_recovery_pb2.ImportReply, _abc.Awaitable[_standby_recovery_pb2.ImportReply]]:
-        """Accepts an execution that only the replaced primary had. This call needs a leader."""
+        """Records an execution that only the replaced primary had. This call needs a leader."""
+
+    @_abc_1.abstractmethod
+    def ListErasures(
+        self,
+        request: _standby_recovery_pb2.ListErasuresRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_standby_recovery_pb2.ErasureList, _abc.Awaitable[_standby_recovery_pb2.ErasureList]]:
+        """Returns the erasures that an import must apply first."""
 
 def add_StandbyRecoveryServicer_to_server(servicer: StandbyRecoveryServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -3159,6 +3159,7 @@ class RepairRow(_message.Message):
     ATTEMPTS_FIELD_NUMBER: _builtins.int
     ATTEMPT_INDEX_FIELD_NUMBER: _builtins.int
     RERUN_INDEX_FIELD_NUMBER: _builtins.int
+    MAY_HAVE_DUPLICATE_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     at_ms: _builtins.int
@@ -3169,6 +3170,7 @@ class RepairRow(_message.Message):
     attempts: _builtins.int
     attempt_index: _builtins.int
     rerun_index: _builtins.int
+    may_have_duplicate: _builtins.bool
     def __init__(
         self,
         *,
@@ -3182,10 +3184,11 @@ class RepairRow(_message.Message):
         attempts: _builtins.int = ...,
         attempt_index: _builtins.int = ...,
         rerun_index: _builtins.int = ...,
+        may_have_duplicate: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "attempt_index", b"attempt_index", "attempts", b"attempts", "environment", b"environment", "is_closed", b"is_closed", "process", b"process", "rerun_index", b"rerun_index", "resolved_letters", b"resolved_letters", "serial", b"serial", "successor", b"successor"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "attempt_index", b"attempt_index", "attempts", b"attempts", "environment", b"environment", "is_closed", b"is_closed", "may_have_duplicate", b"may_have_duplicate", "process", b"process", "rerun_index", b"rerun_index", "resolved_letters", b"resolved_letters", "serial", b"serial", "successor", b"successor"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -3,6 +3,7 @@
 import asyncio
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -10,15 +11,17 @@ from molecule.cli.client.polling import poll_until
 from molecule.cluster.rules import standby_protection
 from molecule.config import Limits
 from molecule.model.errors import Conflict, NoLeader, OutcomeUnknown
+from molecule.node.hybrid.events.receiver import EventReceiver
 from molecule.node.leader import standby_barrier
 from molecule.node.standby.document_confirmation import DocumentConfirmation
 from molecule.node.standby.protection_api import next_mode
 from molecule.node.workers.request_handler import WorkerStateReader
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.one_node import one_node
+from tests.adapters.node.one_node import ENVIRONMENT, one_node
 from tests.unit.cluster.builders import Replica, reason
 from tests.unit.cluster.state.test_operator_controls import restored
+from tests.unit.node.hybrid.events.replicas import INBOX, EventReplica
 
 
 class Standby:
@@ -146,6 +149,36 @@ async def test_input_is_acknowledged_only_when_the_standby_has_it_or_protection_
             await standby_barrier.confirm_input(ask, index, within_s=0.05)
         await set_mode(node, "suspended")
         await standby_barrier.confirm_input(ask, index, within_s=60)
+
+
+async def test_a_site_gets_no_receipt_until_the_standby_has_its_event(tmp_path):
+    site = EventReplica()
+    site.send("order")
+    async with one_node(tmp_path) as node:
+        standby = Standby(node)
+        description = AsyncMock(return_value={"site_senders": ["*"]})
+        context = SimpleNamespace(
+            state=lambda: node.state,
+            forwarder=node.forwarder,
+            sources=SimpleNamespace(package=AsyncMock(), describe=description),
+            config=SimpleNamespace(limits=Limits(standby_wait_ms_max=50)),
+            ask_standby=standby.barrier.ask,
+        )
+        batch = site.batch().model_copy(update={"environment": ENVIRONMENT})
+        await set_mode(node, "on")
+        standby.is_reachable = False
+        for _ in ("first", "repeated"):
+            with pytest.raises(OutcomeUnknown):
+                await EventReceiver(context).accept(batch)
+
+        healed = Standby(node)
+        context.ask_standby = healed.barrier.ask
+        context.config.limits = Limits(standby_wait_ms_max=60_000)
+        site.acknowledge(site.batch(), await EventReceiver(context).accept(batch))
+        assert healed.asked == [node.state.index]
+        assert site.batch() is None
+        inbox = node.state.item_queues[INBOX._replace(environment=ENVIRONMENT)]
+        assert len(inbox.items) == 1
 
 
 async def test_input_waits_for_its_documents_on_a_majority_of_the_standby():

@@ -61,7 +61,7 @@ class Standby(RecoveryClient):
             store=None,
             access=SimpleNamespace(require_member=_allow),
             fencing=None,
-            submitter=None,
+            imports=None,
         )
         self._promoter = StandbyPromoter(
             config=SimpleNamespace(id=name, location=location, limits=limits),

@@ -117,7 +117,7 @@ def rejoin(
         f"the promoted cluster never received {output.pluralize(len(unreplicated), 'execution')}"
     )
     if unreplicated:
-        output.print_status("to run them, use: molecule standby import --config FILE")
+        output.print_status("to repair them, first run: molecule standby import --config FILE")
     for report in reports:
         output.print_status(
             f"{report['node']} joins as soon as it runs; its old data and the full list are in "
@@ -134,11 +134,11 @@ def import_executions(
     *,
     config: Annotated[Path, Parameter(help="The configuration file of a node that has rejoined.")],
     completed: Annotated[
-        bool, Parameter(help="Also run the executions that completed on the old primary.")
+        bool, Parameter(help="Import completed executions as open failures too.")
     ] = False,
     form: output.OutputOption = "table",
 ) -> None:
-    """Run the executions that only the old primary had, with their IDs and idempotency keys.
+    """Add the executions that only the old primary had to the history, for `molecule repair`.
 
     Run this on the host of a node that has rejoined. It is safe to repeat.
     """
@@ -151,10 +151,15 @@ def import_executions(
     elif executions:
         output.print_table(executions, ("id", "process", "outcome", "detail"))
     counts = Counter(each["outcome"] for each in executions)
-    outcomes = ("imported", "present", "skipped", "refused")
+    outcomes = ("imported", "recorded", "present", "skipped", "refused")
     output.print_status(", ".join(f"{counts[outcome]} {outcome}" for outcome in outcomes))
     if "interrupted" in report or counts["refused"]:
         raise Failure(
             "the import is incomplete; remove the cause and repeat the command",
             why=report.get("interrupted", "the list gives the reason for each refusal"),
+        )
+    if counts["imported"]:
+        output.print_status(
+            "nothing has run yet; after importing from every old replica, run: "
+            "molecule repair --error imported"
         )

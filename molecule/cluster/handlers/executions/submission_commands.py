@@ -11,7 +11,7 @@ import sys
 from typing import Final
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.handlers.executions import dead_letter_commands
+from molecule.cluster.handlers.executions import dead_letter_commands, import_commands
 from molecule.cluster.lifecycle import compensation, dedup_window, transitions
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import document_refs, item_queues, retention
@@ -37,6 +37,7 @@ from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, G
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_GROUP, Execution, ensure_progress
+from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.encoding.trace_context import unpack
@@ -63,6 +64,8 @@ def submit_external(
     Maintenance and quotas never reject work started by an accepted execution, and a known
     idempotency key still gets its original outcome.
     """
+    if command.HasField("imported"):
+        return import_commands.import_execution(state, command, changes)
     rejection = _closed_rejection(state, command)
     if rejection is not None and _repeat_outcome(state, command) is None:
         return rejection
@@ -140,7 +143,7 @@ def submit_execution(
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if (
-        imported_executions.flag(state, execution, command, dedup_window.window_ms(state, version))
+        imported_executions.flag_repair(state, execution)
         or data_loss_window.flag_submission(state, execution, command, taken)
         or (is_external and data_loss_window.flag_unknown_age(state, execution, command, changes))
     ):
@@ -235,7 +238,7 @@ def _outcome_for_known_key(state: ClusterState, command: wire.SubmitExecution) -
     if execution_id is None:
         return None
     original = state.executions.get(execution_id) or state.ended[execution_id]
-    if original.body_digest != imported_executions.body_fingerprint(command):
+    if original.body_digest != fingerprint(command.body_digest):
         return Rejected("key_conflict", {"execution": original.id})
     if (successor := event_reruns.successor_outcome(state, original.id, command)) is not None:
         return successor
@@ -270,7 +273,7 @@ def _validate(
         return Rejected("unknown_environment")
     name = (command.environment, ProcessName(command.process))
     created_ms = dedup_window.key_created_ms(state, command.idempotency_key)
-    if created_ms is not None and not command.HasField("imported"):
+    if created_ms is not None:
         if dedup_window.is_too_old(state, name, version, command.idempotency_key, created_ms):
             return Rejected("too_old", {"made_at_ms": created_ms})
         # A key is remembered until its timestamp has passed, so limit how far ahead a wrong clock
@@ -357,7 +360,7 @@ def new_execution(
         process=version.process,
         version=version.id,
         idempotency_key=IdempotencyKey(command.idempotency_key),
-        body_digest=imported_executions.body_fingerprint(command),
+        body_digest=fingerprint(command.body_digest),
         concurrency_key=sys.intern(overlap_policy.effective_key(version, command)),
         group=group,
         origin=command.origin,

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -186,6 +187,8 @@ def has_new_keys(state: ClusterState, execution: Execution) -> bool:
     if progress is None or not progress.assume:
         return False
     origin = execution.origin or execution.id
+    if imported_executions.may_have_duplicate(state, origin):
+        return True
     started_ms = execution.accepted_at_ms if origin == execution.id else created_at_ms(origin)
     return (
         bool(progress.items) or started_ms is None or started_ms >= state.generation.restored_at_ms

@@ -1,42 +1,43 @@
-"""Decide how the promoted cluster accepts an execution that only the replaced primary had.
+"""Decide whether the repairs of an execution from a replaced primary verify their effects.
 
-Invariant: the `once` effects of an imported execution are verified first, unless neither location
-can have run its input.
+The repair planner knows the effects that the imported replica had recorded. It cannot know of an
+execution that got the same input under another idempotency key.
+
+Invariant: the `once` effects of such a repair are verified first, unless no other execution can
+have had its input.
 """
 
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.hashing import fingerprint
-from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 10
 
 
-def body_fingerprint(command: wire.SubmitExecution) -> bytes:
-    """Return the value by which a submission is compared with another that has the same key."""
-    if command.body_digest:
-        return fingerprint(command.body_digest)
-    return command.imported.body_fingerprint or fingerprint("")
+def substitute_key(execution: str) -> str:
+    """Return the idempotency key of an imported execution that cannot keep its own."""
+    return f"imported/{execution}"
 
 
-def flag(
-    state: ClusterState, execution: Execution, command: wire.SubmitExecution, window_ms: int
-) -> bool:
-    """Require verification of an import that may have run, and return whether it was flagged."""
-    if not command.HasField("imported") or not _may_have_run(state, command.imported, window_ms):
+def may_have_duplicate(state: ClusterState, origin: str) -> bool:
+    """Return whether an unrelated execution may have had the input of this imported one."""
+    record = state.repairs.get(origin)
+    return record is not None and record.may_have_duplicate
+
+
+def flag_repair(state: ClusterState, execution: Execution) -> bool:
+    """Require verification if an input may have run, and return whether it was flagged."""
+    if not (execution.origin and may_have_duplicate(state, execution.origin)):
         return False
     ensure_progress(execution).assume = "verify"
     return True
 
 
-def _may_have_run(state: ClusterState, imported: wire.ImportedExecution, window_ms: int) -> bool:
-    """Return whether the old primary, or a retry whose key is forgotten, may have run the input."""
-    promotion, promoted_ms = state.generation.promotion, state.generation.from_ms
-    if imported.may_have_run or promotion is None or not promotion.is_protected:
-        return True
-    if state.time_ms >= promoted_ms + window_ms:
+def may_have_forgotten_keys(state: ClusterState, window_ms: int) -> bool:
+    """Return whether the key of a caller's retry since the promotion may have been forgotten."""
+    promoted_ms = state.generation.from_ms
+    if state.generation.promotion is None or state.time_ms >= promoted_ms + window_ms:
         return True
     # The limit on keys evicts the oldest first.
     oldest = next(iter(state.ended.values()), None)

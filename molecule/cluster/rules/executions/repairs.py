@@ -70,6 +70,20 @@ def on_accepted(
     close(state, owner, repair, resolution, changes)
 
 
+def on_imported(
+    state: ClusterState,
+    execution: Execution,
+    changes: Changes,
+    *,
+    is_closed: bool,
+    may_have_duplicate: bool,
+) -> None:
+    """Record an execution from a replaced primary."""
+    owner = (execution.environment, execution.process)
+    record = RepairRecord(*owner, is_closed=is_closed, may_have_duplicate=may_have_duplicate)
+    _store(state, execution.id, record, changes)
+
+
 def close(
     state: ClusterState,
     owner: _Owner,

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class RepairRecord(NamedTuple):
-    """The repairs of one execution. Only the record of an origin uses the last three fields."""
+    """The repairs of one execution. Only the record of an origin uses the last four fields."""
 
     environment: str
     process: str
@@ -21,3 +21,5 @@ class RepairRecord(NamedTuple):
     """The log index at which the latest of them was accepted."""
     rerun_index: int = 0
     """The same for the latest that ran the whole input again."""
+    may_have_duplicate: bool = False
+    """Whether the execution was imported, and an unrelated one may have had the same input."""

@@ -110,7 +110,7 @@ def test_an_execution_without_its_document_is_held(error: str, state: str) -> No
         ("off", False, False, True),
     ],
 )
-def test_an_import_keeps_its_key_and_is_verified_if_it_may_have_run(
+def test_an_import_keeps_its_key_and_its_repair_is_verified_if_it_may_have_run(
     protection, may_have_run, is_late, is_verified
 ) -> None:
     old, replica = with_standby(protection), with_standby(protection)
@@ -119,10 +119,18 @@ def test_an_import_keeps_its_key_and_is_verified_if_it_may_have_run(
     promote(replica)
     replica.at_ms += replica.state.bounds.dedup_window_ms if is_late else 0
     imported = wire.ImportedExecution(
-        body_fingerprint=old.execution("lost").body_digest, may_have_run=may_have_run
+        body_fingerprint=old.execution("lost").body_digest,
+        may_have_run=may_have_run,
+        state="FAILED",
+        is_open=True,
+        effects=b"{}",
     )
     replica.submit("lost", idempotency_key=OLD_KEY, body_digest="", imported=imported)
-    assert ("lost" in verified(replica)) == is_verified
+    assert replica.state.ended["lost"].state == "FAILED"
+    replica.submit("repair", origin="lost", came_at_ms=NOW_MS + 1)
+    assert ("repair" in verified(replica)) == is_verified
+    assert replica.state.repairs["lost"].may_have_duplicate == (may_have_run or is_late)
+    check(replica)
     retry = replica.submit("retry", idempotency_key=OLD_KEY, body_digest="order")
     assert retry.facts["execution"] == "lost"
     assert retry.facts["repeated"]

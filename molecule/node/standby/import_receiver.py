@@ -1,0 +1,61 @@
+"""Receive the executions that a rejoined replica imports from its old data."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.access.policy import ActorKind
+from molecule.cluster.rules.executions import imported_executions
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.errors import Conflict, NotFound
+from molecule.model.operations.standby import PROMOTE_STANDBY
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.erasure.records import ERASURES
+from molecule.node.submission.submitter import Submitter
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1.standby_recovery_pb2 import ErasureList, ImportReply
+
+_COMMIT_S: Final = 10.0
+
+
+@dataclass(frozen=True)
+class ImportReceiver:
+    """The promoted cluster's side of `molecule standby import`."""
+
+    state: Callable[[], ClusterState]
+    store: StateStore
+    submitter: Submitter
+
+    def erasures(self, since_ms: int) -> ErasureList:
+        """Return the erasures that may cover executions accepted since this time."""
+        state = self.state()
+        records = state.access.kinds.get(ERASURES.name, {}).values()
+        values = [each.value for each in records if ERASURES.decode(each).at_ms >= since_ms]
+        return ErasureList(records=values, index=state.index)
+
+    async def accept(self, replica: str, command: c.SubmitExecution) -> ImportReply:
+        """Commit an execution with its audit event, unless it is already known."""
+        state, name = self.state(), command.execution
+        if state.rules_version < imported_executions.RULES:
+            raise Conflict("an import needs rules version 10: run `molecule upgrade finalize`")
+        if name in state.executions or name in state.repairs or await self.store.history_one(name):
+            return ImportReply(present_as=name)
+        event = c.AuditEvent(
+            actor=f"{ActorKind.NODE}:{replica}",
+            action=PROMOTE_STANDBY.permission,
+            operation="import_execution",
+            target=name,
+            environment=command.environment,
+            outcome="succeeded",
+            at_ms=wall_ms(),
+            count=1,
+            details={"process": command.process},
+        )
+        command.imported.audit.CopyFrom(event)
+        result = await self.submitter.commit(command, within_s=_COMMIT_S)
+        if result.refusal is None:
+            return ImportReply(present_as=result.execution if result.repeated_key else "")
+        if not isinstance(result.refusal, NotFound):
+            raise result.refusal
+        return ImportReply(refusal=result.refusal.message)

@@ -1,0 +1,1 @@
+"""Add the executions of a replaced primary to the history of the promoted cluster."""
