@@ -28,6 +28,10 @@ def resume(case: Case, request: RepairRequest) -> Plan:
             f"steps up to {position.step} were added, removed or replaced since the execution "
             "ran, so its saved documents no longer fit this version"
         )
+    failed = case.profile.steps.get(position.step)
+    # An operator who asks for the resume may have deployed a version that accepts the gap.
+    if case.lacks_rows and failed and failed.needs_list and not request.ways:
+        refusal = refusal or "its saved list lacks the rows that failed"
     if case.is_closed:
         refusal = refusal or "its failure was dismissed"
     objections = [Objection(Risk.IMPOSSIBLE, refusal)] if refusal else []

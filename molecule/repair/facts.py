@@ -129,6 +129,10 @@ class Case:
     is_alone: bool = False
     """Whether the dead letter's document was its whole list."""
     has_bad_data: bool = False
+    lacks_rows: bool = False
+    """Whether it failed because rows were missing from its list."""
+    has_changed_source: bool = False
+    """Whether it was a rerun that failed because its source had changed."""
     has_letters: bool = False
     ran_to_end: bool = False
     """Whether each document has finished or become a dead letter."""

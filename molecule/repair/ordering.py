@@ -38,7 +38,10 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> Or
             result.skipped.append(f"{path} {document}")
         elif others := [one.execution for _, later in writes for one in later]:
             conflicts[path] = others[0]
-    advice = "check the target, and leave out what is outdated with `molecule repair --skip STEP`"
+    advice = (
+        "check the target, and leave out what is outdated with `molecule repair --skip STEP`, or "
+        "everything with --dismiss"
+    )
     if paths := tuple(path for path, other in conflicts.items() if other):
         reason = f"execution {conflicts[paths[0]]} had newer data, which these steps may overwrite"
         result.objections.append(Objection(Risk.OVERWRITE, reason, paths, advice))

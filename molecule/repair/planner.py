@@ -9,12 +9,18 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.repair import continuations, reruns
-from molecule.repair.facts import Case, Plan, RepairRequest, Risk, Way
+from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
 
 _CONSENT: Final = {
     Risk.REPEAT: "to send everything again, add --repeat",
     Risk.OVERWRITE: "if the data is still current and complete, add --overwrite",
 }
+_CHANGED_SOURCE: Final = Objection(
+    Risk.REPEAT,
+    "the source has changed since the first attempt, so its sent rows cannot be recognised",
+    advice="restore the source and use `execution retry`, or use --dismiss once a later run has "
+    "delivered the rows",
+)
 
 
 def plan(case: Case, request: RepairRequest) -> Plan:
@@ -26,6 +32,10 @@ def plan(case: Case, request: RepairRequest) -> Plan:
             return Plan(way=Way.NOTHING)
         if case.profile.is_mirror and case.newer.completed_read and reruns.covers_parts(case):
             return Plan(way=Way.NOTHING, execution=case.newer.completed_read)
+        if case.has_changed_source and case.letter is None:
+            if not request.may_repeat:
+                return Plan(way=Way.ASK, objections=(_CHANGED_SOURCE,))
+            request = replace(request, ways=(Way.RERUN,), has_new_keys=True)
     candidates = list(_candidates(case, request))
     given = ((Risk.REPEAT, request.may_repeat), (Risk.OVERWRITE, request.may_overwrite))
     accepted = {risk for risk, is_accepted in given if is_accepted}

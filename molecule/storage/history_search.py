@@ -9,7 +9,7 @@ import re
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -50,7 +50,6 @@ _SORT_FIELDS: Final = {
 
 SORT_FIELDS: Final = tuple(_SORT_FIELDS)
 
-_SETTINGS: Final = ("PRAGMA query_only=1", "PRAGMA temp_store=MEMORY")
 _RARE_KEY_ROWS: Final = 2_000
 """A business key with fewer executions than this is looked up in its own index."""
 _SUMMARIES_AT_ONCE_MAX: Final = 32
@@ -88,8 +87,14 @@ def first_rows(
         schema.storage_errors(path),
         closing(sqlite3.connect(path, isolation_level=None)) as connection,
     ):
-        for setting in (*schema.connection_pragmas(), *_SETTINGS):
+        for setting in (*schema.connection_pragmas(), "PRAGMA temp_store=MEMORY"):
             connection.execute(setting)
+        if query.superseded is not None:
+            # A search runs many statements, and each would otherwise parse the whole list.
+            connection.execute("CREATE TEMP TABLE retried (id TEXT PRIMARY KEY) WITHOUT ROWID")
+            insert = "INSERT INTO retried SELECT value FROM json_each(?)"
+            connection.execute(insert, (_as_json(query.retried),))
+        connection.execute("PRAGMA query_only=1")
         connection.execute("BEGIN")
         connection.create_function("decrypt", 1, cipher.decrypt)
         row_ids = _Search(connection, cipher, query, order, limit).run()
@@ -135,7 +140,11 @@ class _Search:
 
     def _consider(self, source: str, condition: str, *bound: object) -> None:
         """Add the matches among the rows of `source` that meet `condition` to the page."""
-        conditions, values = sql_queries.history_conditions(self._query, self._cipher)
+        query = replace(self._query, superseded=None)
+        conditions, values = sql_queries.history_conditions(query, self._cipher)
+        if self._query.superseded is not None:
+            conditions.append("(h.state = 'FAILED' AND h.execution IN retried) = ?")
+            values.append(self._query.superseded)
         key = f"({self._field.sql}, h.execution)"
         if self._order.after is not None:
             conditions.append(f"{key} {self._later} (?, ?)")

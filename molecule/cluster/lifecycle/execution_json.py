@@ -75,7 +75,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         view["resumed_at"] = progress.resumed_at
     if state.rules_version >= repairs.RULES:
         view["serial"] = execution.accepted_serial
-    if progress and progress.repair_of:
+    if progress and (progress.repair_of or progress.skipped):
         view["repair_of"], view["skipped"] = progress.repair_of, list(progress.skipped)
     if progress and progress.sent_to:
         view["sent_to"] = [entry._asdict() for entry in progress.sent_to]

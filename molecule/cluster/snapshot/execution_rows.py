@@ -74,7 +74,7 @@ def _fill_progress(row: state_pb2.ProgressRow, progress: Progress) -> None:
     row.caught_errors = progress.caught_errors
     row.tally = progress.tally
     row.resumed_at = progress.resumed_at
-    if progress.repair_of:
+    if progress.repair_of or progress.skipped:
         row.repair_of = progress.repair_of
         row.skipped.extend(progress.skipped)
     row.crashes = progress.crashes

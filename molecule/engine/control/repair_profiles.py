@@ -39,6 +39,7 @@ class _Analysis:
         self._removing = {one.path: rereads.removing_steps(every, one) for one in every}
         self._is_ordered = definition.options.concurrency_by is not None
         self._sources = [one for one in every if step_roles.reads(one)]
+        self._bookmarks = definition.progress.bookmarks
         self._needing_list = {one.path for one in every if self._needs_list(one)}
 
     def profile(self) -> RepairProfile:
@@ -52,7 +53,9 @@ class _Analysis:
             for one in writes
         )
         first = next((one for one in self._every if one.path in definition.rereads.reads), None)
-        reads_once = any(one.saves_progress or one.consumes_source for one in steps.values())
+        reads_once = any(version_checks.is_released_on_failure(one) for one in self._every) or any(
+            map(self._consumes_source, self._writes.values())
+        )
         following = step_roles.after(self._top, first.path) if first and not reads_once else ()
         return RepairProfile(
             has_fixed_source=first is not None and _is_fixed(first),
@@ -102,11 +105,14 @@ class _Analysis:
             needs_reads=path in plan.keyed,
             is_refreshed=path in plan.refreshed,
             removed_by=plan.unpaired.get(path, ()),
-            consumes_source=is_write and self._consumes_source(node),
-            saves_progress=version_checks.is_released_on_failure(node),
+            # A bookmark in a key table moves at once, even if its execution then fails.
+            consumes_source=(is_write and self._consumes_source(node))
+            or any(path in one.puts for one in self._bookmarks.values()),
+            saves_progress=version_checks.is_released_on_failure(node) or path in self._bookmarks,
             can_skip=is_write
             and node.output.mode is OutputMode.KEEP
-            and not (node.joins_rows or node.undo),
+            and not node.undo
+            and not (node.joins_rows and node.writes.records is None),
             has_stable_keys=node.effect_key is None
             and not any(one.spec.per == "block:rounds" for one in around)
             and not any(one.path in plan.reads or step_roles.combines(one) for one in earlier),

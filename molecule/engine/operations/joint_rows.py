@@ -45,6 +45,7 @@ def describe(run: Run, frame: Effects, *, is_partial: bool) -> JointList:
         step_contexts.share_names(run, sequence, items),
         error_catching.has_failed_siblings(sequence),
         run.dead_letters_left,
+        run.facts.skipped,
     )
 
 
@@ -106,11 +107,14 @@ def finish(run: Run, frame: Effects, reply: JointReply) -> None:
         stop = start + count_documents(group)
         failed = positions[bisect_left(positions, start) : bisect_left(positions, stop)]
         refused = {at - start for at in failed if at in reply.refused}
-        request_accounting.on_batch_written(run, frame, group, refused, Reply() if start else reply)
+        if skipped := {at - start for at in reply.skipped if start <= at < stop}:
+            request_accounting.count(run, frame, "bypassed", len(skipped))
+        counted = Reply() if start else reply
+        request_accounting.on_batch_written(run, frame, group, refused | skipped, counted)
         outputs += _settle(run, frame, group, reply, failed, start) if failed else group
         start = stop
     if run.load is not None:
-        run.load.written += start - len(reply.refused)
+        run.load.written += start - len(reply.refused) - len(reply.skipped)
     operation_progress.finish_document(frame, outputs)
     frame.batch.clear()
     frame.next, frame.unchanged = len(sequence.documents), 0

@@ -6,7 +6,7 @@ execution needs are not frozen, because that would make them several times slowe
 Invariant: a `once` request is performed only after the `Commit` with its intent was acknowledged.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -282,6 +282,8 @@ class JointList:
     """Whether `$parent` and `$error` are the same for all documents."""
     has_failed_inputs: bool
     dead_letters_left: int
+    skipped: Container[str] = ()
+    """The writes that a repair leaves out, each as a step path and a document id."""
 
 
 @dataclass(frozen=True, slots=True)

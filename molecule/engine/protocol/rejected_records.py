@@ -18,6 +18,8 @@ class JointReply(Reply):
     """None marks a document whose input had already failed in an enclosing `try`."""
     members: Mapping[int, Sequence[FailedRecord]]
     """The refused rows of the documents that are lists."""
+    skipped: frozenset[int] = frozenset()
+    """The documents that a repair has left out. They continue as if `when` were false."""
 
 
 def failure_of(record: FailedRecord, step: str) -> Failure:

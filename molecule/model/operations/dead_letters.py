@@ -85,6 +85,7 @@ START_BULK_ACTION = ActionOperation(
     permission="bulk.start",
     scope=Scope.BULK_SELECTION,
     response=BulkShape,
+    needs_worker=True,
 )
 STOP_BULK_ACTION = ActionOperation(
     "stop_bulk",

@@ -120,7 +120,7 @@ def run_message(
         counted_writes=counted_writes,
         has_counted_writes=counted_writes is not None,
     )
-    if execution.origin and (whole := child_executions.parent_or_self(state, execution).progress):
+    if whole := child_executions.parent_or_self(state, execution).progress:
         run.skipped.extend(whole.skipped)
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:

@@ -36,6 +36,7 @@ class JointSource:
         self._items = (listed.first, *write.documents)
         self._starts = [0, *accumulate(count_documents((item,)) for item in self._items)]
         self._refused: dict[int, Failure | None] = {}
+        self._skipped: set[int] = set()
         self._members: dict[tuple[int, int], FailedRecord] = {}
 
     def parts(self) -> Iterator[JointPart]:
@@ -52,6 +53,10 @@ class JointSource:
                 for index, document in enumerate(rows.documents()):
                     if self._write.has_failed(document):
                         self._refused[part.positions[index]], wanted[index] = None, False
+            for index, document in enumerate(rows.documents() if self._listed.skipped else ()):
+                if wanted[index] and f"{self._step.path} {document.id}" in self._listed.skipped:
+                    self._skipped.add(part.positions[index])
+                    wanted[index] = False
             if self._refused and step_roles.needs_all_rows(self._step):
                 self.gap = "a document failed in this step's `when` or on another path"
             if all(wanted):
@@ -137,6 +142,7 @@ class JointSource:
             failed_records=tuple(self._members.values()),
             refused=self._refused,
             members=members,
+            skipped=frozenset(self._skipped),
         )
 
 

@@ -511,17 +511,17 @@ class TriggerRunner(TriggerContext):
             closed=group.closed,
             rejected=group.rejected,
             name=group.name,
-            bad_records=[await self._bad_record(one) for one in group.bad_records],
+            bad_records=[await self._bad_record(one, group.group) for one in group.bad_records],
             next_ms=group.next_ms,
             fired=group.fired,
         )
 
-    async def _bad_record(self, bad: BadRecord) -> c.DeadLetter:
+    async def _bad_record(self, bad: BadRecord, group: str) -> c.DeadLetter:
         properties: dict[str, Any] = {"place": bad.place}
         if bad.fields:
             properties["fields"] = bad.fields
         if bad.facts is not None:
-            properties[TRIGGER_PROPERTY] = bad.facts
+            properties |= {TRIGGER_PROPERTY: bad.facts, "group": group}
         document = Document(bad.id, bad.content, properties=properties)
         content, bytes_max = payload.encode_documents([document]), self._limits.document_bytes_max
         if len(content) > bytes_max and isinstance(bad.content, bytes):

@@ -20,11 +20,14 @@ from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.control import repair_profiles
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import events, instructions
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.rejected_records import JointReply
 from molecule.model.document import Stored, is_batch
 from molecule.model.encoding import payload
 from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
+from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import PredictedWrite
+from molecule.model.runtime.repair_profile import RAN_TO_END, PredictedWrite
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.runtime import component_calls
@@ -84,12 +87,15 @@ class _Prediction:
 
     def _is_end(self, item: instructions.Instruction | None) -> bool:
         if isinstance(item, instructions.Finish):
-            return item.state in (ExecutionState.COMPLETED, ExecutionState.FAILED)
+            # The real run may have passed the step at which a prediction fails.
+            ran_to_end = item.resume_point is not None and item.resume_point.refusal == RAN_TO_END
+            return item.state is ExecutionState.COMPLETED or ran_to_end
         if not isinstance(item, instructions.PerformRequest) or "/" in item.step.path:
             return False
         # The response to this request does not matter if no write with records follows.
-        rest = dropwhile(lambda one: one is not item.step, self._every)
-        return not any(one.writes.records or one.writes.targets for one in rest)
+        # An implicit step, such as the one that loads persistent variables, is not in the list.
+        rest = list(dropwhile(lambda one: one is not item.step, self._every))
+        return bool(rest) and not any(one.writes.records or one.writes.targets for one in rest)
 
     async def _carry_out(self, item: instructions.Instruction | None) -> events.Event:
         match item:
@@ -97,18 +103,41 @@ class _Prediction:
                 outcomes = await self._steps.run_step(item)
                 return component_calls.step_event(item, outcomes, at_ms=self._now_ms, spent_us=0)
             case instructions.PrepareRequests():
-                requests = await self._steps.prepare(item)
-                for document, request in zip(item.documents, requests, strict=False):
-                    if isinstance(request, Request) and step_roles.delivers(item.step):
-                        writes = self._writes.setdefault((item.step.path, document.id), [])
-                        writes += self._writes_of(item.step, document.id, request)
+                requests = await self._prepare(item)
                 return events.RequestsPrepared(item.call, self._now_ms, 0, requests)
-            case instructions.PerformRequest() if _has_no_result(item.step):
-                return events.RequestPerformed(item.call, self._now_ms, 0, Reply())
+            case instructions.PerformRequest() if item.step.output.mode is OutputMode.KEEP:
+                reply = await self._write_jointly(item) if item.step.joins_rows else Reply()
+                return events.RequestPerformed(item.call, self._now_ms, 0, reply)
             case instructions.Commit():
                 return events.Committed(item.number, self._now_ms)
             case _:
                 raise _Unpredictable
+
+    async def _prepare(self, item: instructions.PrepareRequests) -> tuple[Request | Failure, ...]:
+        requests = await self._steps.prepare(item)
+        for document, request in zip(item.documents, requests, strict=False):
+            if isinstance(request, Request) and step_roles.delivers(item.step):
+                writes = self._writes.setdefault((item.step.path, document.id), [])
+                writes += self._writes_of(item.step, document.id, request)
+        return requests
+
+    async def _write_jointly(self, item: instructions.PerformRequest) -> JointReply:
+        """Predict the writes of the documents that the first one's request includes."""
+        step, joint = item.step, item.joint
+        if joint is None or step.writes.records is None or any(map(is_batch, joint.documents)):
+            raise _Unpredictable
+        skipped = set(self._order.skipped)
+        for document in joint.documents:
+            context = replace(joint.context, names=joint.names_of(document))
+            try:
+                is_wanted = step.when is None or step.when.is_true(document, context.names)
+            except StepError:
+                raise _Unpredictable from None
+            if is_wanted and f"{step.path} {document.id}" not in skipped:
+                one = instructions.PrepareRequests(item.call, step, (document,), (context,))
+                if not isinstance((await self._prepare(one))[0], Request):
+                    raise _Unpredictable
+        return JointReply(refused={}, members={})
 
     def _writes_of(
         self, step: StepNode, document: str, request: Request
@@ -128,7 +157,3 @@ class _Prediction:
             name = repr((step.connection, step.writes.targets, record.key)).encode()
             digest = hashlib.sha256(name).hexdigest()[:24]
             yield PredictedWrite(step.path, document, digest, record.fields, order)
-
-
-def _has_no_result(step: StepNode) -> bool:
-    return step.output.mode is OutputMode.KEEP and not step.joins_rows

@@ -161,7 +161,7 @@ def submit_execution(
                 item_queues.consume(state, execution, queue, item, changes)
     if is_redrive:
         dead_letter_commands.resolve_by_redrive(state, command, execution, changes)
-    if execution.origin:
+    if execution.origin or is_redrive:
         repairs.on_accepted(state, execution, command, changes)
     if node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})

@@ -102,6 +102,8 @@ def on_accepted(
         return
     original = state.ended.get(ExecutionId(execution.origin))
     if original is not None and original.rerun in (ALLOWED, RUNNING, BLOCKED):
+        if command.rerun_failed_before_ms:
+            repairs.on_redelivered(state, original.successor or original.id, execution, changes)
         # Only one successor is tracked at a time, so a concurrent one rules out further reruns.
         execution.is_rerunnable = original.rerun == ALLOWED
         status = RUNNING if execution.is_rerunnable else BLOCKED

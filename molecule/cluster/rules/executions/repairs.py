@@ -48,10 +48,15 @@ def check(state: ClusterState, origin: str, repair: wire.Repair) -> Rejected | N
 def on_accepted(
     state: ClusterState, execution: Execution, command: wire.SubmitExecution, changes: Changes
 ) -> None:
-    """Record a new execution that has an origin."""
+    """Record a new execution that has an origin, or repairs a record without an execution."""
     if state.rules_version < RULES:
         return
     owner, repair = (execution.environment, execution.process), command.repair
+    if repair.execution or repair.skipped:
+        progress = ensure_progress(execution)
+        progress.repair_of, progress.skipped = repair.execution, tuple(repair.skipped)
+    if not execution.origin:
+        return
     # A trigger that delivers a failed event again has no plan.
     is_whole = repair.is_whole or command.rerun_failed_before_ms > 0
     family = _record(state, execution.origin, owner)
@@ -61,13 +66,17 @@ def on_accepted(
         rerun_index=state.index if is_whole else family.rerun_index,
     )
     _store(state, execution.origin, family, changes)
-    if repair.execution:
-        progress = ensure_progress(execution)
-        progress.repair_of, progress.skipped = repair.execution, tuple(repair.skipped)
     resolution = DeadLetterRecord(
         execution=execution.id, actor=execution.actor, reason="its input was run again"
     )
     close(state, owner, repair, resolution, changes)
+
+
+def on_redelivered(state: ClusterState, failed: str, rerun: Execution, changes: Changes) -> None:
+    """Close the failure of an event that its trigger has delivered again."""
+    if state.rules_version >= RULES and not is_closed(state, failed):
+        record = _record(state, failed, (rerun.environment, rerun.process))
+        _store(state, failed, record._replace(is_closed=True, successor=rerun.id), changes)
 
 
 def on_imported(

@@ -25,8 +25,9 @@ from molecule.node.access.authorizer import BULK_PERMISSIONS
 from molecule.node.actions import change_reason
 from molecule.node.actions.executions import bulk_selection
 from molecule.node.actions.executions.bulk_selection import Selection
-from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
-from molecule.node.actions.repair.planning import Repairs
+from molecule.node.actions.repair import bulk_plans
+from molecule.node.actions.repair.bulk_items import WAYS
+from molecule.node.actions.repair.planning import Repairs, request_of
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
@@ -86,7 +87,8 @@ class BulkActions:
                 "repair needs the upgrade to be finalized: run `molecule upgrade finalize`, or use "
                 "`execution retry` and `deadletter redrive` until then"
             )
-        items = BulkItems(self._repairs.start(), action, options) if action in WAYS else None
+        if action in WAYS:
+            request_of(options)
         selection = await bulk_selection.select_items(
             self._repairs.sources,
             action,
@@ -96,7 +98,11 @@ class BulkActions:
         self._authorize(actor, action, selection, options)
         planned = bulk_selection.plan_view(action, selection, options)
         if fields.get("plan"):
-            plans = await items.describe(selection.items) if items else []
+            # The CLI continues a repair or a redrive with further actions.
+            is_bounded = action == "retry" or len(selection.items) < bulk_actions.ITEMS_MAX
+            names = selection.items if is_bounded else selection.items + selection.later_items
+            arguments = (self._repairs, action, options, names, selection.causes)
+            plans = await bulk_plans.describe(*arguments) if action in WAYS else []
             return "", {**planned, "effects": [*plans, *planned["effects"]]}
         if not selection.items:
             raise NotFound(f"the filter matches nothing that {action} applies to")

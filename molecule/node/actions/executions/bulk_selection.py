@@ -23,7 +23,7 @@ from molecule.node.actions.repair.bulk_items import WAYS
 from molecule.node.actions.repair.sources import RepairSources
 from molecule.node.operation_handlers import Read, View
 
-_SCANNED_MAX: Final = 50_000
+_SCANNED_MAX: Final = 100_000
 _OLDEST_SCANNED_MAX: Final = 1_000_000
 _SAMPLES: Final = 5
 _KINDS: Final = 20
@@ -43,6 +43,10 @@ class Selection:
     is_partial: bool = False
     """Whether the search ended early, so that more items may match."""
     items: list[str] = field(default_factory=list)
+    later_items: list[str] = field(default_factory=list)
+    """The open failures that do not fit into this action."""
+    causes: dict[str, int] = field(default_factory=dict)
+    """For each item, a hash of its kind and version."""
     samples: list[View] = field(default_factory=list)
     kinds: Counter[tuple[str, ...]] = field(default_factory=Counter)
     running: int = 0
@@ -107,6 +111,7 @@ async def select_items(
         await _select_oldest(sources, action, selection, query, filters)
         if action in WAYS:
             await _sort_by_source(sources, selection)
+        selection.later_items = selection.items[items_max:]
         del selection.items[items_max:]
         return selection
     async for _, views in _pages(read, LIST_EXECUTIONS, query, _SCANNED_MAX):
@@ -210,6 +215,8 @@ def _state_filter(action: str, requested: str) -> str:
 
 def _matches(view: View, filters: Mapping[str, str]) -> bool:
     step, error = filters.get("step", ""), filters.get("error", "").lower()
+    if not (step or error):
+        return True
     steps = [
         view.get("step") or bulk_actions.NONE,
         *(item["step"] for item in view.get("doubts", ())),
@@ -226,7 +233,9 @@ def _add_match(selection: Selection, view: View, *, is_oldest: bool) -> None:
     selection.matching += 1
     selection.items.append(view["id"])
     names = ("process", "environment", "state", "step", "error_code")
-    selection.kinds[tuple(str(view.get(name) or "") for name in names)] += 1
+    kind = tuple([view.get(name) or "" for name in names])
+    selection.kinds[kind] += 1
+    selection.causes[view["id"]] = hash((kind, view.get("version")))
     selection.running += view["state"] == "ASSIGNED"
     selection.ages[view["id"]] = _age(view)
     selection.in_doubt += len(view.get("doubts", ()))

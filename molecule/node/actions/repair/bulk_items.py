@@ -1,9 +1,7 @@
 """Plan the items of a bulk retry, redrive or repair, and describe what those plans would do."""
 
-import asyncio
 import contextlib
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Final, cast
 
 from molecule.access.policy import Actor
@@ -25,9 +23,6 @@ from molecule.wire.v1 import commands_pb2 as c
 
 WAYS: Final[Mapping[str, tuple[Way, ...]]] = {"retry": RETRY, "redrive": (Way.REDRIVE,), REPAIR: ()}
 """The ways that each bulk action may take."""
-_PLANNED_MAX: Final = 1_000
-_PLANNING_S: Final = 4.0
-_LINES_MAX: Final = 20
 _BRIEF_WAITS: Final = ("retry", "rate")
 
 
@@ -63,26 +58,8 @@ class BulkItems:
         await commands.fill_redrive(command, subject, plan)
         return c.Command(submit_execution=command)
 
-    async def describe(self, names: Sequence[str]) -> list[str]:
-        """Return one line for each kind of plan among the oldest items, with its count."""
-        if self._dismisses:
-            return [f"{len(names)} to close: what they have not delivered stays undelivered"]
-        counts: Counter[object] = Counter()
-        lines: dict[object, str] = {}
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_PLANNING_S):
-                for name in names[:_PLANNED_MAX]:
-                    kind, line = await self._line(name)
-                    counts[kind] += 1
-                    lines.setdefault(kind, line)
-                    await asyncio.sleep(0)
-        shown = counts.most_common(_LINES_MAX)
-        result = [f"{count} {lines[kind]}" for kind, count in shown]
-        if rest := len(names) - sum(count for _, count in shown):
-            result.append(f"{rest} more: each is planned by the same rules when its turn comes")
-        return result
-
-    async def _line(self, name: str) -> tuple[object, str]:
+    async def describe(self, name: str) -> tuple[object, str]:
+        """Return the kind of an item's plan, and words for it that follow a count."""
         try:
             subject, plan = await self._plan(await self._item(name))
         except MoleculeError as error:

@@ -51,7 +51,9 @@ class Subject:
 class CaseReader:
     """Reads cases for one round of planning, whose commands all name `seen_index`."""
 
-    def __init__(self, sources: RepairSources, neighbours: Callable[[Owner], Neighbours]) -> None:
+    def __init__(
+        self, sources: RepairSources, neighbours: Callable[[Owner], Neighbours] | None
+    ) -> None:
         self._sources, self._neighbours = sources, neighbours
         self.seen_index = sources.state().index
         self.planned: defaultdict[Owner, list[Neighbour]] = defaultdict(list)
@@ -100,6 +102,7 @@ class CaseReader:
         owner, letter = (row.environment, row.process), letter_of(row)
         if view is None:
             profile = await self._sources.profile(owner, version.id)
+            own, newer = await self._compare(row, version, profile, content, start)
             case = Case(
                 execution="",
                 origin="",
@@ -107,8 +110,9 @@ class CaseReader:
                 profile=profile,
                 former_profile=None,
                 letter=letter,
+                newer=newer,
             )
-            return Subject(case, owner, version, content, None, letter=row)
+            return Subject(case, owner, version, content, None, own, letter=row)
         family = await self.family(view["origin"])
         case = await self._common(view, version, [*family.chains[family.origin], view["id"]])
         taken_over_by = await self._rerun_after(case, family)
@@ -149,6 +153,8 @@ class CaseReader:
             is_part=family.is_part(view["id"]),
             is_resumed=bool(view.get("resumed_at")),
             has_bad_data=view["error_code"] in _BAD_DATA_CODES,
+            lacks_rows=view["error_code"] == "incomplete",
+            has_changed_source=view["error_code"] == "source_changed",
             ran_to_end=await sources.ran_to_end(view),
             has_completed=await self._any_completed(family.chains[family.origin]),
             skipped=tuple(view.get("skipped", ())),
@@ -182,23 +188,28 @@ class CaseReader:
 
     async def _compare(
         self,
-        view: View,
+        item: View | DeadLetterRow,
         version: Version,
         profile: RepairProfile,
         content: bytes | None,
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
-        if not (profile.reloads or any(step.depends_on_order for step in profile.steps.values())):
+        is_needed = profile.reloads or any(one.depends_on_order for one in profile.steps.values())
+        if self._neighbours is None or not is_needed:
             return None, NewerWork()
-        owner = owner_of(view)
-        index = self._neighbours(owner)
-        own = replace(await index.describe(view), is_repair=True)
+        if isinstance(item, DeadLetterRow):
+            index = self._neighbours(owner := (item.environment, item.process))
+            own, runs_alone = await index.describe_set_aside(item), False
+        else:
+            index = self._neighbours(owner := owner_of(item))
+            own = replace(await index.describe(item), is_repair=True)
+            runs_alone = item["runs_alone"]
         await index.load(own.age[0], self.seen_index)
         is_small = content is not None and len(content) <= PREDICTED_BYTES_MAX
-        if profile.names_records and is_small and not view["runs_alone"]:
+        if profile.names_records and is_small and not runs_alone:
             run = w.RunExecution(
                 execution="repair",
-                origin=view["origin"],
+                origin=own.origin,
                 begins_at=start,
                 submitted_at_ms=self._sources.state().time_ms,
                 input=content or b"",

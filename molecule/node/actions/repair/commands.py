@@ -119,6 +119,7 @@ class RepairCommands:
             command.concurrency_key = stamp.concurrency_key
             command.priority = subject.version.priority
             command.track.update(stamp.track)
+            command.repair.CopyFrom(self._repair(subject, plan))
         else:
             command.origin, command.concurrency_key = view["origin"], view["concurrency_key"]
             command.priority = view["priority"]

@@ -4,7 +4,7 @@ import asyncio
 from bisect import bisect_left, insort
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from operator import attrgetter
 from typing import Final
 
@@ -12,17 +12,28 @@ import orjson
 
 from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.data import retention
+from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
 from molecule.cluster.rules.scheduling import run_queues
+from molecule.model.document import is_batch
+from molecule.model.encoding import payload
+from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import PredictedWrite
-from molecule.node.actions.repair.sources import PREDICTED_BYTES_MAX, Owner, RepairSources
+from molecule.node.actions.repair.sources import (
+    PREDICTED_BYTES_MAX,
+    Owner,
+    RepairSources,
+    letter_id,
+)
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family
-from molecule.storage.row_types import HistoryQuery
+from molecule.storage.row_types import DeadLetterRow, HistoryQuery
 from molecule.wire.v1 import worker_pb2 as w
 
 EXECUTIONS_MAX: Final = 100_000
+_SEEN_MAX: Final = 500_000
+"""The limit that also counts the executions that have written nothing, as in an outage."""
 _WRITES_MAX: Final = 200_000
 _PREDICTED_AT_ONCE: Final = 100
 _ANY: Final = 0
@@ -46,6 +57,18 @@ class Neighbour:
     is_repair: bool = False
     is_queued: bool = False
     """Whether the executions with its concurrency key run strictly after it."""
+    group: str = ""
+    """The trigger event, such as a file, that its data came from."""
+    is_set_aside: bool = False
+    """Whether its data is a record that a trigger has set aside."""
+
+    def shares_file_with(self, other: "Neighbour") -> bool:
+        """Return whether one was set aside from the other's file, so neither is the newer one."""
+        if not (self.is_set_aside or other.is_set_aside) or self.origin == other.origin:
+            return False
+        # A dead letter of an earlier release does not name its group.
+        is_named = self.group and other.group
+        return self.group == other.group if is_named else self.age[0] == other.age[0]
 
 
 @dataclass(slots=True)
@@ -59,6 +82,7 @@ class _ByLabel:
     def newer_than(self, own: Neighbour) -> str:
         labels = (*own.labels, _UNLABELLED) if own.labels else (_ANY,)
         later = (one for label in labels for one in since(self.lists.get(label, []), own.age))
+        later = (one for one in later if not one.shares_file_with(own))
         return next((one.id for one in later if (one.origin, one.age) != (own.origin, own.age)), "")
 
 
@@ -81,13 +105,16 @@ class Neighbours:
         self._seen: set[str] = set()
         self._families: dict[str, Family] = {}
         self._from_ms = self._to_ms = sources.state().time_ms
-        self._index, self._write_count = -1, 0
+        self._index, self._count, self._write_count = -1, 0, 0
         self.loading = asyncio.Lock()
 
     def is_complete(self, since_ms: int) -> bool:
         """Return whether the index has every execution that has ended since this time."""
         purged_ms = retention.process_cutoff_ms(self._sources.state(), *self._owner)
-        return len(self._seen) < EXECUTIONS_MAX and purged_ms <= since_ms
+        return self._has_room() and purged_ms <= since_ms
+
+    def _has_room(self) -> bool:
+        return self._count < EXECUTIONS_MAX and len(self._seen) < _SEEN_MAX
 
     async def load(self, since_ms: int, log_index: int) -> None:
         """Extend the index back to a time, and forward to at least a log index."""
@@ -119,11 +146,35 @@ class Neighbours:
         labels: Iterable[object] = ()
         if profile is not None and profile.is_ordered and view["concurrency_key"]:
             labels = [view["concurrency_key"]]
-        elif profile is not None and profile.has_one_record:
+        elif profile is not None and profile.has_one_record and await self._is_one_message(dated):
             labels = view["track"].items()
         is_queued = profile is not None and profile.is_serial
         hashes = frozenset(map(hash, labels))
-        return Neighbour(name, origin, age, hashes, None, origin != name, is_queued)
+        group, key = (dated["group"], dated["idempotency_key"]) if dated else ("", "")
+        result = Neighbour(name, origin, age, hashes, None, origin != name, is_queued, group)
+        if not key.startswith(REDRIVE_KEY_PREFIX):
+            return result
+        try:
+            row = await self._sources.reads.dead_letters.row(key.removeprefix(REDRIVE_KEY_PREFIX))
+        except NotFound:
+            return replace(result, age=(0, 0))
+        return replace(await self.describe_set_aside(row), id=name, origin=origin)
+
+    async def describe_set_aside(self, row: DeadLetterRow) -> Neighbour:
+        """Return the age of a record that a trigger has set aside, which is that of its file."""
+        documents = payload.decode_documents(await self._sources.payloads.read_row(row) or b"[]")
+        group = next((str(one.properties.get("group", "")) for one in documents), "")
+        name, age = letter_id(row), (row.at_ms, 0)
+        return Neighbour(
+            name, name, age, frozenset(), is_repair=True, group=group, is_set_aside=True
+        )
+
+    async def _is_one_message(self, view: View | None) -> bool:
+        """Return whether the business keys, which are the first document's, cover the input."""
+        if view is None or not view["track"] or view["input_size_bytes"] > PREDICTED_BYTES_MAX:
+            return False
+        documents = payload.decode_documents(await self._sources.input(view["id"]) or b"[]")
+        return len(documents) == 1 and not is_batch(documents[0])
 
     async def _load_running(self) -> None:
         state, (environment, process) = self._sources.state(), self._owner
@@ -151,7 +202,7 @@ class Neighbours:
             self._owner[1], environment=self._owner[0], ended_from_ms=from_ms, ended_to_ms=to_ms
         )
         cursor, limit = "", min(self._sources.page_size, _PREDICTED_AT_ONCE)
-        while len(self._seen) < EXECUTIONS_MAX:
+        while self._has_room():
             page = await self._sources.store.history(query, cursor=cursor, limit=limit)
             new = [orjson.loads(row.body) for row in page.rows if row.execution not in self._seen]
             views = [one for one in new if await self._may_have_written(one)]
@@ -176,6 +227,7 @@ class Neighbours:
         return any(past.may_have_run(one.path) for one in steps)
 
     def _add(self, view: View, one: Neighbour) -> None:
+        self._count += 1
         self.related.add(one)
         if one.writes is None:
             self.unpredicted.add(one)

@@ -44,11 +44,14 @@ class NewerWorkFinder:
         self, index: Neighbours, own: Neighbour, write: PredictedWrite
     ) -> tuple[NewerWrite, ...]:
         found: list[NewerWrite] = []
-        for other in since(index.by_record.get(write.record, []), own.age):
+        for other in since(index.by_record.get(write.record, []), (own.age[0], 0)):
+            is_same_file = own.shares_file_with(other)
+            if other.age < own.age and not is_same_file:
+                continue
             is_tie, is_sibling = other.age == own.age, other.origin == own.origin
             for each, is_certain in (await self._outcomes_of(other)).get(write.record, ()):
                 if not (is_tie and is_sibling) or each.order[: len(write.order)] > write.order:
-                    is_later = is_sibling or not is_tie
+                    is_later = (is_sibling or not is_tie) and not is_same_file
                     found.append(NewerWrite(other.id, each.fields, is_certain and is_later))
             if len(found) >= _COMPARED_MAX:
                 break
@@ -110,6 +113,7 @@ def _racing(
         if other.age <= own.age and (is_before or not other.is_repair):
             continue
         is_related = not (own.labels and other.labels and own.labels.isdisjoint(other.labels))
+        is_related &= not own.shares_file_with(other)
         is_unknown = has_unnamed or own.writes is None or other.writes is None
         if (is_unknown and is_related) or any(one.record in records for one in other.writes or ()):
             yield other

@@ -61,7 +61,13 @@ class Repairs:
 
     def start(self) -> "Planning":
         """Start a round on the replica's present state."""
-        cases = CaseReader(self.sources, self._neighbours)
+        return self._round(CaseReader(self.sources, self._neighbours))
+
+    def start_preview(self) -> "Planning":
+        """Start a round that does not look for newer data. Its plans must only be displayed."""
+        return self._round(CaseReader(self.sources, None))
+
+    def _round(self, cases: CaseReader) -> "Planning":
         commands = RepairCommands(self.sources, self.submitter, cases)
         return Planning(self.sources, self.submitter, cases, commands)
 

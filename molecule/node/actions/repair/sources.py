@@ -167,6 +167,8 @@ class RepairSources:
         self, owner: Owner, version: str, runs: Sequence[w.RunExecution]
     ) -> Predictions:
         """Return the records that each run overwrites, or None where they are unknown."""
+        for run in runs:
+            run.rules = self.state().rules_version
         reply = await self.evaluate(owner, version, w.EvaluateDoor(predictions=runs))
         return _adapters()[1].validate_json(reply.description)
 

@@ -1,0 +1,61 @@
+"""Summarise the plans of a bulk retry, redrive or repair, in bounded time for any selection."""
+
+import asyncio
+import contextlib
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Mapping, Sequence
+from typing import Any, Final
+
+from molecule.model.runtime.bulk_actions import REPAIR
+from molecule.node.actions.repair.bulk_items import BulkItems
+from molecule.node.actions.repair.planning import Repairs
+
+_PLANNED_MAX: Final = 1_000
+_PLANNING_S: Final = 4.0
+_SAMPLING_S: Final = 1.0
+"""The time for single items if there are too many to plan them all."""
+_LINES_MAX: Final = 20
+
+
+async def describe(
+    repairs: Repairs,
+    action: str,
+    options: Mapping[str, Any],
+    names: Sequence[str],
+    causes: Mapping[str, Hashable],
+) -> list[str]:
+    """Return a line for each kind of plan among the oldest items, and for each later cause."""
+    if action == REPAIR and options.get("dismiss"):
+        return [f"{len(names)} to close: what they have not delivered stays undelivered"]
+    items = BulkItems(repairs.start(), action, options)
+    counts: Counter[object] = Counter()
+    lines: dict[object, str] = {}
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_PLANNING_S if len(names) <= _PLANNED_MAX else _SAMPLING_S):
+            for name in names[:_PLANNED_MAX]:
+                kind, line = await items.describe(name)
+                counts[kind] += 1
+                lines.setdefault(kind, line)
+                await asyncio.sleep(0)
+    shown = [(count, lines[kind]) for kind, count in counts.most_common(_LINES_MAX)]
+    preview = BulkItems(repairs.start_preview(), action, options)
+    shown += await _by_cause(preview, names[counts.total() :], causes)
+    if rest := len(names) - sum(count for count, _ in shown):
+        shown.append((rest, "more: each is planned by the same rules when its turn comes"))
+    return [f"{count} {line}" for count, line in shown]
+
+
+async def _by_cause(
+    preview: BulkItems, names: Sequence[str], causes: Mapping[str, Hashable]
+) -> list[tuple[int, str]]:
+    groups = defaultdict(list)
+    for name in names:
+        groups[causes[name]].append(name)
+    result = []
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_PLANNING_S):
+            for group in sorted(groups.values(), key=len, reverse=True)[:_LINES_MAX]:
+                _, line = await preview.describe(group[0])
+                note = f"judged by {group[0]}; each is planned in full when its turn comes"
+                result.append((len(group), f"probably {line} ({note})"))
+    return result
