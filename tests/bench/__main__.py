@@ -45,7 +45,7 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk import comparison as bulk
 from tests.bench.bulk import dlt_install, lakehouse
 from tests.bench.bulk import jobs as bulk_jobs
-from tests.bench.depth import erasure, record_search
+from tests.bench.depth import erasure, record_search, repair_plan
 from tests.bench.depth import workload as depth
 from tests.bench.events import faults as event_faults
 from tests.bench.events import workload as events
@@ -113,6 +113,9 @@ WORKLOADS: Final = {
     "erasure": Workload(
         erasure.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
+    "repair-plan": Workload(
+        repair_plan.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
     "tracing": Workload(
         record_search.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
@@ -167,6 +170,7 @@ _DESCRIPTIONS: Final = {
     "capture": "change capture from MariaDB or MySQL, compared with PostgreSQL",
     "lakehouse": "a PostgreSQL table into Delta and Iceberg, compared with dlt (one node)",
     "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
+    "repair-plan": "planning the repair of 100,000 failed executions",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
