@@ -8,15 +8,17 @@ from types import SimpleNamespace
 from molecule.model.encoding import payload
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
-from molecule.node.workers.request_handler import WorkerRequestHandler
+from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
+from molecule.worker.services.trigger_runner import TriggerRunner
 from tests.adapters.node.actions.executions.test_bulk_runner import work
 from tests.adapters.node.deployment_site import REGISTRY, Site
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
@@ -25,8 +27,18 @@ from tests.fakes.executions import documents
 from tests.fakes.node_side import HeldLease, OwnerDied
 
 _AGENT = SimpleNamespace(
-    assignment_ended=lambda *_: None, core=SimpleNamespace(holds=lambda *_: True)
+    assignment_ended=lambda *_: None,
+    core=SimpleNamespace(holds=lambda *_: True, cluster_disk_level=(0, "")),
 )
+
+
+class _FewPolls(TriggerRunner):
+    polls_left = 2
+
+    async def wait(self, seconds):
+        self.polls_left -= 1
+        if not self.polls_left:
+            raise OwnerDied
 
 
 class WorkingNode:
@@ -46,10 +58,15 @@ class WorkingNode:
             forwarder=node.forwarder,
             payloads=node.payloads,
             limits=node.limits,
-            **dict.fromkeys(("versions", "groups", "gates", "dispatch")),
+            groups=WorkerStateReader(lambda: node.state, _acknowledged).group,
+            **dict.fromkeys(("versions", "gates", "dispatch")),
         )
         self.before_commit = None
         """Awaited with each command of a worker. It may raise `OwnerDied`."""
+        self.after_execution = None
+        """Awaited with the last order of each execution that has finished."""
+        self.was_performed = None
+        """Answers, by its key, whether an effect in doubt has reached its target."""
         self.started = []
         """The orders of all attempts."""
 
@@ -59,6 +76,17 @@ class WorkingNode:
     async def submit(self, *values, process="job"):
         content = payload.encode_documents(documents(*values))
         return await self._submit(d.SubmitRequest(process=process), content)
+
+    async def poll(self):
+        """Let the trigger take what its source has, and stop it."""
+        node, state = self.node, self.node.state
+        owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
+        assignment = c.AssignTrigger(epoch=state.epoch, environment="dev", process="job", **owner)
+        await node.commit_command(assign_trigger=assignment)
+        (message,) = assignment_messages.trigger_messages(state.nodes["n1"], state, p.Heartbeat())
+        await self._send_packages(w.ToWorker(run_trigger=message.run_trigger))
+        with contextlib.suppress(OwnerDied):
+            await _FewPolls(message.run_trigger, self._services(message.run_trigger))._run_once()
 
     async def retry(self, execution):
         return await self._submit(d.SubmitRequest(retry_of=execution))
@@ -115,12 +143,39 @@ class WorkingNode:
         order = assignment_messages.run_message(state, rows, execution)
         await self._send_packages(w.ToWorker(run=order))
         self.started.append(order)
+        try:
+            await ExecutionRunner(order, self._services(order), _acknowledged).run()
+        except OwnerDied:
+            lost = c.EndAttempt(execution=execution.id, token=order.token, state="PENDING")
+            await node.commit_command(end_attempt=lost)
+        else:
+            assert execution.state != "ASSIGNED", "the attempt has not ended"
+        if execution.state == "IN_DOUBT":
+            await self._resolve(execution.id)
+        if execution.state == "WAITING":
+            node.at_ms = max(node.at_ms, execution.wait_until_ms)
+            wait = {"execution": execution.id, "wait_number": execution.progress.wait_number}
+            await node.commit_command(
+                release_execution=c.ReleaseExecution(epoch=state.epoch, **wait)
+            )
+        if self.after_execution and execution.id not in state.executions:
+            await self.after_execution(order)
+
+    async def _resolve(self, name):
+        doubts = (await self.read("execution", name))["doubts"]
+        self.node.at_ms = max(self.node.at_ms, *(one["answer_not_before_ms"] for one in doubts))
+        answers = [
+            {"effect": key, "answer": "done" if self.was_performed(key) else "not_done"}
+            for key in (one["effect_key"] for one in doubts)
+        ]
+        await self.act("resolve", name, answers=answers, reason="checked")
+
+    def _services(self, order):
         self._opened[order.version] = self._processes.open(order.version, order.environment)
-        parts = (self, HeldLease(), ClusterClock(), self._processes, self._executor, node.limits)
-        runner = ExecutionRunner(order, Services(*parts, settle_ms=10), _acknowledged)
-        with contextlib.suppress(OwnerDied):
-            await runner.run()
-        assert execution.id not in state.executions, f"it stays {execution.state}"
+        clock = ClusterClock(lambda: 0)
+        clock.update(self.node.at_ms)
+        parts = (HeldLease(), clock, self._processes, self._executor, self.node.limits)
+        return Services(self, *parts, settle_ms=10)
 
     async def _ask_worker(self, request):
         await self._send_packages(w.ToWorker(request=request))

@@ -2,19 +2,15 @@
 
 import asyncio
 
-from tests.generated import cases, comparison, load_histories, shrinking, unmodelled
+from tests.generated import cases, comparison, shrinking, unmodelled
 from tests.generated.operator import histories, plans
 
-KINDS = ("processes", "unmodelled", "histories", "operator")
+KINDS = ("processes", "unmodelled", "histories")
 
 
 def failure_of(kind, seed, without=()):
     """Return None if the seed passes, or else a function that shrinks and describes its failure."""
     if kind == "histories":
-        plan = load_histories.generate(seed)
-        problem = asyncio.run(load_histories.check(plan))
-        return problem and (lambda: asyncio.run(load_histories.report(plan, problem)))
-    if kind == "operator":
         plan = plans.generate(seed)
         problem = asyncio.run(histories.check(plan))
         return problem and (lambda: asyncio.run(histories.report(plan, problem)))

@@ -44,8 +44,7 @@ def test_the_model_uses_no_product_code():
         ("processes", 0, 40),
         pytest.param("processes", 40, 200, marks=pytest.mark.slow),
         pytest.param("unmodelled", 0, 70, marks=pytest.mark.slow),
-        pytest.param("histories", 0, 15, marks=pytest.mark.slow),
-        *(pytest.param("operator", first, 15, marks=pytest.mark.slow) for first in (0, 15, 30)),
+        *(pytest.param("histories", first, 20, marks=pytest.mark.slow) for first in (0, 20, 40)),
     ],
 )
 def test_seeds_agree(kind, first, count):

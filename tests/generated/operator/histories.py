@@ -3,15 +3,21 @@
 import contextlib
 from collections import Counter
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from molecule.config import Limits
-from molecule.model.errors import Conflict, NotFound, WrongState
-from molecule.wire.v1 import commands_pb2 as c
+from molecule.model.errors import Conflict, MoleculeError, NotFound, WrongState
+from molecule.model.operations.erasure import ERASE
+from tests.adapters.node.erasure.conftest import ErasureFixture
 from tests.fakes.node_side import OwnerDied
 from tests.fakes.working_node import working_node
-from tests.generated.operator.plans import COMMANDS, IDS
+from tests.generated.operator import record_checks
+from tests.generated.operator.answers import Person
+from tests.generated.operator.archive_checks import ArchiveChecks
+from tests.generated.operator.plans import COMMANDS
+from tests.generated.operator.sources import Source, person
 from tests.generated.operator.targets import expected, open_targets
 
 QUESTIONS = Counter()
@@ -23,13 +29,25 @@ class Player:
 
     def __init__(self, plan, node, targets):
         self.plan, self.node, self.targets = plan, node, targets
-        self.changes, self._revision = [], 0
+        self.source = Source(plan, node, targets)
+        self.changes, self._revision, self._erased = self.source.changes, 0, set()
+        self._person = Person(plan, node, self.source, targets)
+        self._archive = ArchiveChecks(plan, node, self.source, targets)
+        node.after_execution = self._archive.after_execution if plan.archive else None
+        node.was_performed = targets.paid_keys.__contains__
+
+    def _rows(self, name):
+        """Return the actual and the right rows of a target, apart from those of erased people."""
+        changes = [one for one in self.changes if one[0] not in self._erased]
+        rows = self.targets.rows(name)
+        kept = [row for row in rows if name == "total" or row[0] not in self._erased]
+        return kept, expected(name, changes)
 
     async def play(self, event, argument):
         self.node.node.at_ms += 10
         if event not in COMMANDS:
             return await getattr(self, event)(argument)
-        before = {name: self.targets.rows(name) for name in self.plan.writes}
+        before = {name: self._rows(name)[0] for name in self.plan.writes}
         is_disturbed = self.targets.refused or self.node.before_commit
         with contextlib.suppress(Conflict, WrongState, NotFound):
             await getattr(self, event)(argument)
@@ -39,13 +57,13 @@ class Player:
         return None
 
     def _check_damage(self, name, old, *, is_disturbed):
-        new, right = self.targets.rows(name), expected(name, self.changes)
+        new, right = self._rows(name)
         change = f"{name} went from {old} to {new}, and should end as {right}"
         if name in ("pay", "ledger"):
             assert len(set(new)) == len(new), f"repeated: {change}"
         elif name == "total":
             assert is_disturbed or new >= old or new == right, f"destroyed: {change}"
-        elif name == "mirror" or not is_disturbed:
+        elif name in ("mirror", "children", "copy") or not is_disturbed:
             # A value may be right by chance, because a change that is still owed returns to it.
             prices = Counter(change[:2] for change in self.changes)
             certain = Counter(row for row in right if prices[row] == 1)
@@ -63,33 +81,58 @@ class Player:
 
         async def count_down(commands):
             nonlocal commits
+            if commands[0].HasField("settle_group"):
+                return
             commits -= 1
             name = self.node.started[-1].execution
             execution = self.node.node.state.executions[name]
             # Only a person can find out what became of a payment in flight.
             if commits < 0 and not execution.intents:
                 self.node.before_commit = None
-                stopped = c.EndAttempt(execution=name, token=execution.token, state="PENDING")
                 await self.node.act("cancel", name)
-                await self.node.node.commit_command(end_attempt=stopped)
                 raise OwnerDied
 
         self.node.before_commit = count_down
 
+    async def crash(self, commits):
+        """Kill the worker just before the commits with these numbers."""
+        numbers = count()
+
+        async def die(_):
+            if (number := next(numbers)) == max(commits):
+                self.node.before_commit = None
+            if number in commits:
+                raise OwnerDied
+
+        self.node.before_commit = die
+
     async def change(self, prices):
-        if self.plan.is_load and not self.changes:
-            prices = [(id_, 1) for id_ in (*IDS, 9)]
-        elif self.plan.source == "file":
-            return
-        rows = [(*row, version) for version, row in enumerate(prices, len(self.changes))]
-        self.changes += rows
-        values = [dict(zip(("id", "price", "version"), row, strict=True)) for row in rows]
-        inputs = [values] if "batches" in self.plan.source else [[one] for one in values]
-        for row in rows:
-            self.targets.sql("REPLACE INTO source VALUES (?, ?, ?)", row)
-        for given in [[{}]] if self.plan.is_load else inputs:
-            await self.node.submit(*given)
-            await self.node.settle()
+        await self.source.change([one for one in prices if one[0] not in self._erased])
+
+    async def garble(self, id_):
+        self.source.garbles = id_
+
+    async def delete(self, id_):
+        self.targets.sql("DELETE FROM source WHERE id = ?", (id_,))
+
+    async def erase(self, id_):
+        """Delete a person at the source, let the process run, and erase them."""
+        if self.changes:
+            self._erased.add(id_)
+            await self.delete(id_)
+            if self.plan.source != "file":
+                await self.source.deliver()
+            await self._erase(id_)
+
+    async def _erase(self, id_, **options):
+        erasure = ErasureFixture(self.node.node, self.targets.folder)
+        report = await erasure.act(
+            ERASE, "dev", key_name="person", key_value=person(id_), **options
+        )
+        await erasure.flush()
+        if report["complete"]:
+            await record_checks.check_erased(self.node, self.targets.folder, id_)
+        return report
 
     async def _pick(self, resource, number, **query):
         items = (await self.node.read(resource, **query))["items"]
@@ -121,63 +164,34 @@ class Player:
 
     async def finish(self, _=0):
         """Fix the causes, repair, and follow the product's advice."""
+        await self._check_traces(is_repaired=False)
         self.targets.refuse()
         self.node.before_commit = None
-        for _ in range(3):
-            questions = await self._repair_everything()
-        QUESTIONS[self.plan.source] += bool(questions)
-        for _ in range(30):
-            if questions:
-                await self._answer(questions[0])
-                await self.node.settle()
-                questions = await self._repair_everything()
-        assert not questions, f"stuck: {questions}"
-        for name in self.plan.writes if self.changes else ():
-            rows, right = self.targets.rows(name), expected(name, self.changes)
+        QUESTIONS[self.plan.source] += await self._person.repair_everything()
+        if self.plan.archive:
+            await self.source.deliver()
+            await self._archive.check_complete()
+        for name in self.plan.writes if self.changes and not self.plan.archive else ():
+            rows, right = self._rows(name)
             assert rows == right, f"incomplete: {name} has {rows} instead of {right}"
         assert not (await self.node.read("failures"))["items"], "failures are still listed"
         assert not (await self.node.read("deadletters", state="open"))["items"], "letters are open"
+        by_hand = self._person.by_hand
+        if not self._erased:
+            await record_checks.check_balance(self.plan, self.node, self.targets, by_hand=by_hand)
+        if not by_hand:
+            await self._check_traces(is_repaired=True)
+        for id_ in self._erased:
+            report = await self._erase(id_)
+            if any(one["reason"] == "inseparable" for one in report["kept"]):
+                report = await self._erase(id_, include=["job"])
+            assert report["complete"], f"the erasure is incomplete: {report['kept']}"
 
-    async def _repair_everything(self):
-        try:
-            items = await self.node.bulk("repair", {"process": "job", "state": "FAILED,CANCELLED"})
-        except NotFound:
-            return []
-        return [item for item in items if item["outcome"] != "done"]
-
-    async def _answer(self, question):
-        """Act as a person who knows the process, and can look at its source and targets."""
-        name, advice = question["item"], question["detail"]
-        if self.plan.source in ("cursor", "diff") and "--overwrite" in advice:
-            await self._send_current_row(name)
-        elif self.plan.source == "full" and "--repeat" in advice:
-            await self.node.bulk("repair", repeat=True, selection=await self._execution_of(name))
-        elif self.plan.source == "file" and "--skip" in advice:
-            self.targets.payments += set(self.changes) - set(self.targets.payments)
-            step = "in-pay/pay" if self.plan.block else "pay"
-            await self.node.bulk("repair", await self._execution_of(name), skip=[step])
-        elif "for its whole list: clear." in advice:  # Each document is a whole order.
-            await self.node.bulk("repair", await self._execution_of(name), overwrite=True)
-        else:
-            raise AssertionError(f"no way out: {question}")
-
-    async def _send_current_row(self, name):
-        is_letter = "." in name
-        shown = await self.node.read("deadletter" if is_letter else "documents", name)
-        (row,) = shown["documents"]
-        value = row["value"]
-        value["price"] = dict(change[:2] for change in self.changes)[value["id"]]
-        if is_letter:
-            start = {"from": "in-mirror" if self.plan.block else "remove"}
-            await self.node.act("redrive", name, document=value, overwrite=True, **start)
-        else:
-            edit = {"documents": {row["id"]: value}, "repeat": True, "overwrite": True}
-            await self.node.act("retry_edited", name, **edit)
-
-    async def _execution_of(self, item):
-        is_letter = "." in item
-        name = (await self.node.read("deadletter", item))["execution"] if is_letter else item
-        return {"execution": name}
+    async def _check_traces(self, *, is_repaired):
+        if self.plan.is_tracked and {"pay", "ledger"}.intersection(self.plan.writes):
+            for id_ in {one[0] for one in self.changes} - self._erased:
+                arguments = (self.plan, self.node, self.targets, id_)
+                await record_checks.check_trace(*arguments, is_repaired=is_repaired)
 
 
 @contextlib.asynccontextmanager
@@ -185,7 +199,7 @@ async def player_of(plan):
     with TemporaryDirectory() as folder:
         limits = Limits(batch_rows=plan.batch_rows)
         async with (
-            open_targets(Path(folder)) as targets,
+            open_targets(Path(folder), plan) as targets,
             working_node(Path(folder), limits) as node,
         ):
             player = Player(plan, node, targets)
@@ -199,7 +213,7 @@ async def check(plan):
         for number, event in enumerate((*plan.events, ("finish", 0)), 1):
             try:
                 await player.play(*event)
-            except AssertionError as error:
+            except (AssertionError, MoleculeError) as error:
                 return f"event {number} ({event[0]}): {error}"
     return None
 

@@ -9,7 +9,15 @@ import sqlite3
 _SCHEMA = """
 PRAGMA synchronous = OFF;
 BEGIN;
-CREATE TABLE source (id INTEGER PRIMARY KEY, price INTEGER, version INTEGER);
+CREATE TABLE source (id INTEGER PRIMARY KEY, price INTEGER, version INTEGER, person TEXT {more});
+CREATE TABLE outbox (
+  id INTEGER, price INTEGER, version INTEGER PRIMARY KEY AUTOINCREMENT, person TEXT);
+CREATE TABLE archive (id INTEGER, price INTEGER, version INTEGER {unique}, person TEXT {more});
+CREATE TABLE arrivals (version INTEGER);
+CREATE TRIGGER added AFTER INSERT ON archive BEGIN INSERT INTO arrivals VALUES (new.version); END;
+CREATE TRIGGER again AFTER UPDATE ON archive BEGIN INSERT INTO arrivals VALUES (new.version); END;
+CREATE TABLE children (id INTEGER, price INTEGER);
+CREATE TABLE copy (id INTEGER, price INTEGER);
 CREATE TABLE mirror (id INTEGER PRIMARY KEY, price INTEGER);
 CREATE TABLE total (id INTEGER PRIMARY KEY, price INTEGER);
 CREATE TABLE ledger (id INTEGER, price INTEGER, version INTEGER);
@@ -23,7 +31,6 @@ _REFUSE = """
 CREATE TRIGGER refuse_{0}_{1} BEFORE {1} ON {0} WHEN ('{0}', new.id) IN (SELECT * FROM refused)
 BEGIN SELECT RAISE(ABORT, 'the row is refused'); END;
 """
-_TABLES = ("mirror", "total", "ledger", "lines", "stock")
 
 
 def expected(target, changes):
@@ -34,16 +41,20 @@ def expected(target, changes):
         "pay": sorted(changes),
         "ledger": sorted(changes),
         "lines": sorted(rows * 2),
+        "children": sorted(rows * 2),
         "total": [(0, sum(price for _, price in rows))],
     }.get(target, rows)
 
 
 class Targets:
-    def __init__(self, folder, database):
+    def __init__(self, folder, database, plan):
         self.folder, self.sql, self.payments, self.port = folder, database.execute, [], 0
-        triggers = (_REFUSE.format(one, verb) for one in _TABLES for verb in ("INSERT", "UPDATE"))
-        database.executescript(_SCHEMA + "".join(triggers) + "COMMIT;")
-        self.refused = set()
+        tables = [one for one in plan.writes if one not in ("pay", "export")]
+        triggers = (_REFUSE.format(one, verb) for one in tables for verb in ("INSERT", "UPDATE"))
+        more = ", amount TEXT, photo BLOB" if plan.archive else ""
+        schema = _SCHEMA.format(more=more, unique="UNIQUE" * ("upsert" in plan.archive))
+        database.executescript(schema + "".join(triggers) + "COMMIT;")
+        self.refused, self.paid_keys = set(), set()
 
     def files(self, process):
         """Return a repository with this process."""
@@ -53,9 +64,10 @@ class Targets:
             "bank": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
         }
         settings = {name: one for name, (_, one) in connections.items()}
+        triggers = {} if process["trigger"]["type"] == "manual" else {"triggers": {"job": "on"}}
         files = {
             "processes/job": process,
-            "environments/dev": {"environment": "dev", "connections": settings},
+            "environments/dev": {"environment": "dev", "connections": settings} | triggers,
         }
         for name, (kind, _) in connections.items():
             files[f"connections/{name}"] = {"connection": name, "connector": kind}
@@ -80,20 +92,22 @@ class Targets:
 
     async def serve_bank(self, reader, writer):
         with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError):
-            length = re.search(rb"(?i)content-length: (\d+)", await reader.readuntil(b"\r\n\r\n"))
+            head = (await reader.readuntil(b"\r\n\r\n")).decode()
+            length = re.search(r"(?i)content-length: (\d+)", head)
             row = json.loads(await reader.readexactly(int(length[1])))
             status = 422 if ("pay", row["id"]) in self.refused else 200
             if status == 200:
                 self.payments.append((row["id"], row["price"], row["version"]))
+                self.paid_keys.add(re.search(r"(?i)idempotency-key: (\S+)", head)[1])
             writer.write(
                 b"HTTP/1.1 %d X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status
             )
 
 
 @contextlib.asynccontextmanager
-async def open_targets(folder):
+async def open_targets(folder, plan):
     with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
-        targets = Targets(folder, database)
+        targets = Targets(folder, database, plan)
         async with await asyncio.start_server(targets.serve_bank, "127.0.0.1", 0) as server:
             targets.port = server.sockets[0].getsockname()[1]
             yield targets

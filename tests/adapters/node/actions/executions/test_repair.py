@@ -232,3 +232,12 @@ async def test_a_put_is_left_out_only_if_a_newer_one_had_its_path():
         await player.change([(1, 6)])
         await player.node.bulk("retry")
         assert player.targets.rows("pay") == [(1, 6, 2), (2, 5, 1)]
+
+
+async def test_a_file_that_is_put_back_closes_its_failure():
+    async with player_of(Plan("watched changes", ("ledger",))) as player:
+        failed, folder = await fail(player, "ledger"), player.targets.folder
+        (folder / "failed/001.jsonl").rename(folder / "001.jsonl")
+        await player.source.deliver()
+        assert player.targets.rows("ledger") == [(1, 5, 0)]
+        assert (await player.node.read("execution", failed))["repaired"]
