@@ -40,6 +40,10 @@ class ErrorClass(StrEnum):
     """Raised by a `raise` step. The error's `code` is matched instead of the class."""
 
 
+KEYS_RESERVED: Final = "rows may be partly delivered, so their keys stay reserved for a repair"
+CHANGES_RECORDED: Final = "later executions leave out the changes that this step has sent"
+"""The timeline entries of a failed execution that the repair planner reads. Do not change them."""
+
 COMPENSATION_PREFIX: Final = "takes back "
 """The text that precedes the compensated step's path in the timeline entry of a compensation.
 

@@ -145,7 +145,7 @@ def _repeats(case: Case, letter: DeadLetter, owed: list[StepProfile]) -> Iterato
         yield Objection(Risk.REPEAT, "a later run of its input may have performed", single)
     comes_again = case.is_load and former.saves_progress and not case.has_completed
     adding = tuple(one.path for one in owed if one.kind and (_is_single(one) or one.relies_on_keys))
-    if comes_again and adding:
+    if comes_again and adding and not case.past.reserves_keys:
         reason = "the load has not saved its progress, so its next run also sends this row to"
         yield Objection(Risk.REPEAT, reason, adding, "run the load, then discard the dead letter")
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.model.effect import COMPENSATION_PREFIX, Effect
+from molecule.model.effect import CHANGES_RECORDED, COMPENSATION_PREFIX, KEYS_RESERVED, Effect
 
 _NO_EFFECT: Final = frozenset({"failed_definitely", "verified_not_done", "not_done"})
 _DONE: Final = frozenset({"sent", "verified_done", "done"})
@@ -30,6 +30,10 @@ class PastEffects:
     expanded: set[str] = field(default_factory=set)
     """The steps that have output more documents than they received."""
     undone: dict[str, None] = field(default_factory=dict)
+    recorded: frozenset[str] = frozenset()
+    """The `once` steps for which the cluster knows which changes from `diff` they have sent."""
+    reserves_keys: bool = False
+    """Whether `dedup` keeps the rows from all executions other than repairs."""
     is_complete: bool = True
     was_interrupted: bool = False
     """Whether an execution was stopped without reporting its latest idempotent steps."""
@@ -59,6 +63,8 @@ class PastEffects:
         self.passed |= other.passed
         self.expanded |= other.expanded
         self.undone |= other.undone
+        self.recorded |= other.recorded
+        self.reserves_keys |= other.reserves_keys
         self.is_complete &= other.is_complete
         self.was_interrupted |= other.was_interrupted
 
@@ -118,5 +124,8 @@ def _add_run(past: PastEffects, facts: Mapping[str, Any], refused_step: str) -> 
     if passed or step != refused_step or not facts.get("error_code"):
         past.affected[step] = None
     first_line = str(facts.get("detail", "")).partition("\n")[0]
+    past.reserves_keys |= first_line == KEYS_RESERVED
+    if first_line == CHANGES_RECORDED:
+        past.recorded |= {step}
     if first_line.startswith(COMPENSATION_PREFIX):
         past.undone[first_line.removeprefix(COMPENSATION_PREFIX)] = None

@@ -26,6 +26,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         skipped += case.skipped
         objections += _with_same_keys(case, steps)
     objections += ordering.later_loads(case, request)
+    objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
     order = ordering.check(case, request, [] if is_current else steps)
     if case.profile.is_mirror and case.newer.running:
@@ -71,6 +72,20 @@ def _obstacles(case: Case) -> Iterator[Objection]:
         yield Objection(Risk.REPEAT, reason, early)
 
 
+def _passed_reservations(case: Case, request: RepairRequest) -> Iterator[Objection]:
+    """Object if a later execution has dropped the owed rows as duplicates, and saved its cursor."""
+    later = case.newer.related or case.newer.running_newer
+    if (
+        later
+        and case.past.reserves_keys
+        and case.profile.passes_reserved_rows
+        and not case.begins_at
+    ):
+        reason = f"execution {later} has read past the reserved rows, so a new read may lack them"
+        advice = "once the source returns those rows again, use `execution retry --overwrite`"
+        yield Objection(Risk.OVERWRITE if request.ways else Risk.IMPOSSIBLE, reason, advice=advice)
+
+
 def _finished_once_effects(case: Case) -> dict[str, list[str]]:
     """Return the `once` steps whose earlier requests can all be left out, with those requests."""
     if case.state == ExecutionState.COMPLETED and not case.has_letters:
@@ -93,8 +108,16 @@ def _refreshed(case: Case) -> set[str]:
     return {one.path for one in steps if one.is_refreshed}
 
 
+def _skipping_sent_changes(case: Case) -> set[str]:
+    """Return the `once` steps for which a rerun is no different from the next ordinary run."""
+    if case.begins_at or case.version or not case.profile.reads_current:
+        return set()
+    steps = case.profile.steps.values()
+    return {one.path for one in steps if one.skips_sent_changes} & case.past.recorded
+
+
 def _repeated_once(case: Case, left_out: set[str]) -> Iterator[Objection]:
-    harmless = left_out | _refreshed(case)
+    harmless = left_out | _refreshed(case) | _skipping_sent_changes(case)
     once = [one for one in case.profile.steps.values() if one.effect is Effect.ONCE]
     if steps := tuple(path for path in case.past.once if path not in harmless):
         reason = (

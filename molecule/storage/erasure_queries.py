@@ -115,7 +115,8 @@ class ErasureQueries:
         """Return the id and process of the executions that may have a key without an index entry.
 
         Before `journaled_ms`, executions took their keys from their first document only. So does
-        an execution that no node of this cluster has run.
+        an execution that no node of this cluster has run. No index has a key that is nested in
+        another person's record.
         """
         keyed = "SELECT 1 FROM journal_parts WHERE execution = h.execution AND key_bytes"
         is_indexed = (
@@ -127,7 +128,8 @@ class ErasureQueries:
         (packed,) = await self._column(
             "SELECT json_group_array(json_array(execution, process)) FROM history AS h "  # noqa: S608
             "WHERE ended_at_ms >= ?6 AND ended_at_ms < ?7 AND environment = ?1 "
-            f"AND iif({is_indexed}, 0, {self._may_contain('h.execution', '?3')})",
+            f"AND iif({is_indexed}, {self._may_contain('h.execution', '?3', is_indexed=True)}, "
+            f"{self._may_contain('h.execution', '?3')})",
             *(environment, name, _escaped(value), journal.all_records_marker(name)),
             *(journaled_ms, period.start, period.stop),
         )
@@ -139,7 +141,7 @@ class ErasureQueries:
         sql = f"SELECT value AS execution FROM json_each(?1) AS named WHERE {may_contain}"  # noqa: S608
         return await self._names(sql, _json(executions), _escaped(text))
 
-    def _may_contain(self, execution: str, text: str) -> str:
+    def _may_contain(self, execution: str, text: str, *, is_indexed: bool = False) -> str:
         inline, in_body = self._plain("inline"), f"instr({self._plain('body')}, {text})"
         marks = (text, "CAST('\"$bytes\"' AS BLOB)", "CAST('\"digest\"' AS BLOB)")
         in_payload = " OR ".join(f"instr({inline}, {mark})" for mark in marks)
@@ -151,6 +153,7 @@ class ErasureQueries:
                 "history": in_body,
                 "timeline": in_body,
             }.items()
+            if table == "payloads" or not is_indexed
         )
         return f"({' OR '.join(conditions)})"
 

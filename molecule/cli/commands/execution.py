@@ -280,7 +280,10 @@ def _describe_balance(cluster: ClusterClient, execution: str) -> str:
         return ""  # An older node lacks the route.
     totals: Mapping[str, Any] = response.value.get("totals", {})
     names = (name for name in totals if name not in ("executions", "uncounted"))
-    return ", ".join(f"{totals[name]:,} {name}" for name in names if totals[name])
+    counts = ", ".join(f"{totals[name]:,} {name}" for name in names if totals[name])
+    if counts and totals.get("uncounted"):
+        return f"{counts} (as of the last checkpoint; the targets may have more records)"
+    return counts
 
 
 def _progress_fields(

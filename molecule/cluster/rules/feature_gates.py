@@ -81,6 +81,8 @@ FIELDS: Final[dict[str, int]] = {
     "CompareSet.names_in_use": 10,
     "CompareSet.stage": 10,
     "HeldBack.undelivered": 10,
+    "RecordCheckpoint.partial_delivery": 10,
+    "EndAttempt.partial_delivery": 10,
     "Answer.occurrence": 9,
     "ClaimKey.checked_serial": 9,
     "ClaimKeySet.serial": 10,

@@ -47,6 +47,7 @@ def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.
             has_target=comparison.has_target,
             source=comparison.source,
             merged=_encode_whole(comparison.merged) if comparison.merged else None,
+            sent=comparison.sent,
         )
         for step, comparison in sorted(compared.items())
     ]
@@ -62,6 +63,7 @@ def decode_comparisons(rows: Iterable[state_pb2.ComparedRow]) -> dict[str, SetCo
             row.has_target,
             row.source,
             _decode_whole(row.merged) if row.HasField("merged") else None,
+            row.sent,
         )
         for row in rows
     }
@@ -75,6 +77,7 @@ def _encode_details(baseline: Baseline) -> state_pb2.BaselineDetails | None:
         undelivered=baseline.undelivered,
         previous=_encode_whole(baseline.previous) if baseline.previous else None,
         source=baseline.source,
+        sent=baseline.sent,
     )
 
 
@@ -89,6 +92,7 @@ def _decode_baseline(
         tuple(details.undelivered),
         _decode_whole(details.previous) if details.HasField("previous") else None,
         details.source,
+        tuple(details.sent),
     )
 
 

@@ -74,6 +74,7 @@ def _fill_progress(row: state_pb2.ProgressRow, progress: Progress) -> None:
     row.caught_errors = progress.caught_errors
     row.tally = progress.tally
     row.resumed_at = progress.resumed_at
+    row.reserves_keys = progress.reserves_keys
     if progress.repair_of or progress.skipped:
         row.repair_of = progress.repair_of
         row.skipped.extend(progress.skipped)
@@ -259,6 +260,7 @@ def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
         caught_errors=row.caught_errors,
         tally=row.tally,
         resumed_at=row.resumed_at,
+        reserves_keys=row.reserves_keys,
         repair_of=row.repair_of,
         skipped=tuple(row.skipped),
         crashes=row.crashes,

@@ -85,6 +85,7 @@ def encode_key_set(state: ClusterState, key: str) -> bytes | None:
         window_ms=key_set.window_ms,
         until_ms=key_set.until_ms,
         released=key_set.released,
+        environment=key_set.environment,
     ).SerializeToString(deterministic=True)
 
 
@@ -94,5 +95,7 @@ def restore_key_set(state: ClusterState, key: str, value: bytes) -> None:
     group, name = row_codec.split_row_key(key)
     parts = tuple(DocumentRef(Digest(part.digest), part.size_bytes) for part in row.parts)
     holder, released = ExecutionId(row.execution), tuple(row.released)
-    key_set = KeySet(holder, parts, row.serial, row.window_ms, row.until_ms, released)
+    key_set = KeySet(
+        holder, parts, row.serial, row.window_ms, row.until_ms, released, row.environment
+    )
     key_sets.insert(state, group, name, key_set)

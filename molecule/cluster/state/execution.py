@@ -186,6 +186,8 @@ class Baseline(NamedTuple):
     """The positions of the dead letters among the changes from `previous` to `settled`."""
     previous: StoredSet | None = None
     source: str = ""
+    sent: tuple[str, ...] = ()
+    """Each is an unsettled set's digest, its baseline's digest and its `SetComparison.sent`."""
 
     @property
     def is_certain(self) -> bool:
@@ -214,6 +216,8 @@ class SetComparison(NamedTuple):
     source: str = ""
     merged: StoredSet | None = None
     """One set that can replace all sets of an uncertain `before`."""
+    sent: str = ""
+    """The changes that `once` steps have sent; see `model/encoding/sent_changes.py`."""
 
     @property
     def sets(self) -> list[StoredSet]:
@@ -239,6 +243,8 @@ class Progress:
     caught_errors: int = 0
     tally: bytes = b""
     """The packed record counts of the last checkpoint; see `model/records/tally.py`."""
+    reserves_keys: bool = field(default=False, kw_only=True)
+    """Whether its `dedup` keys stay reserved for a repair if it does not complete."""
     repair_of: str = field(default="", kw_only=True)
     """The execution that this one continues, or that left its dead letter."""
     skipped: tuple[str, ...] = field(default=(), kw_only=True)

@@ -3,9 +3,11 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from molecule.cluster.rules.data import key_sets
 from molecule.cluster.state.cluster_state import ClusterState, TriggerAssignment
 from molecule.cluster.state.execution import NO_NODE, Execution
-from molecule.model.naming import completion_signals, queue_names
+from molecule.cluster.state.records.key_table import KeySet
+from molecule.model.naming import completion_signals, part_ids, queue_names
 from molecule.model.naming.ids import ExecutionId, GroupId, NodeId
 from molecule.model.naming.shared_groups import shared_group
 from molecule.wire.v1 import commands_pb2 as c
@@ -53,7 +55,9 @@ def runs(state: ClusterState, node: str, execution: str, environment: str) -> bo
 
 def refers_to(state: ClusterState, node: str, digest: str) -> bool:
     """Return whether one of the node's executions refers to the stored document."""
-    return any(digest in _digests(state, execution) for execution in _executions(state, node))
+    if any(digest in _digests(state, execution) for execution in _executions(state, node)):
+        return True
+    return any(part.digest == digest for one in _key_sets(state, node) for part in one.parts)
 
 
 def may_read_group(state: ClusterState, node: str, name: str) -> bool:
@@ -93,6 +97,26 @@ def _executions(state: ClusterState, node: str) -> Iterator[Execution]:
 
 def _triggers(state: ClusterState, node: str) -> Iterator[TriggerAssignment]:
     return (trigger for trigger in state.triggers.values() if trigger.node == node)
+
+
+def _key_sets(state: ClusterState, node: str) -> Iterator[KeySet]:
+    """Yield the read records of the node's executions, and the claim sets that they may check."""
+    environments = set()
+    for execution in _executions(state, node):
+        environments.add(execution.environment)
+        origin = execution.origin or part_ids.parent_of(execution.id) or execution.id
+        yield from state.key_sets.get(key_sets.reads_group(origin), {}).values()
+    # The owner of a cancelled execution still keeps the claims of the delivered rows.
+    environments.update(
+        one.key.environment for one in state.stragglers.values() if one.node == node
+    )
+    for group, sets in state.key_sets.items() if environments else ():
+        if key_sets.is_scope_group(group):
+            yield from (
+                one
+                for one in sets.values()
+                if not one.environment or one.environment in environments
+            )
 
 
 def _digests(state: ClusterState, execution: Execution) -> Iterator[str]:

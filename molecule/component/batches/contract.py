@@ -13,6 +13,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import StepError
 
 NO_BATCHES: Final = "no_batches"
@@ -92,6 +93,8 @@ class LongList:
     """Like `exchange_baseline`, for a later stage of the comparison of a `diff` step."""
     missing_keys: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The keys of the rows that were set aside before a `diff` step. An unknown key is empty."""
+    repeats: dict[str, Changes] = field(default_factory=dict, kw_only=True)
+    """For each `once` step after it, `diff` sets the changes that the step must not send."""
 
     def row_bytes(self, rows: Rows) -> int:
         """Return the mean size that counts against a step's memory if it keeps these rows."""

@@ -1,11 +1,12 @@
 """The cluster clients and value types for queues, `collect` and `diff`."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Reply
 from molecule.model.document import Document, DocumentRef
+from molecule.model.encoding.sent_changes import Changes
 from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
@@ -30,6 +31,14 @@ class TakenItems(Reply):
     """True if a restore may have brought the items back, so they may have been processed
     already.
     """
+
+
+@dataclass(frozen=True, slots=True)
+class ComparedList(Reply):
+    """The changes that `diff` has found."""
+
+    repeats: Mapping[str, Changes] = field(default_factory=dict)
+    """The changes that each `once` step must not send."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +125,10 @@ class Comparer(Protocol):
 
     Repeating a call with the same effect key applies it once and returns the same result.
     """
+
+    def receivers(self, step: str) -> Sequence[str]:
+        """Return the names of the `once` steps that get a `diff` step's changes."""
+        ...
 
     async def compare(
         self,

@@ -237,6 +237,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `fail`, a file that the target leaves in its temporary folder fails the step.",
     ),
     Default(
+        owner="step",
+        types=("*.write",),
+        path="if_unreadable",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="warn",
+        effect="With `fail`, a watched file with unreadable rows does not replace a table.",
+        applies=lambda step: _text(step, "mode") == "replace",
+    ),
+    Default(
         owner="trigger",
         types=("*.watch",),
         path="if_duplicate",

@@ -376,9 +376,24 @@ class BaselinePlan:
     source: str = ""
     """A digest of the reads and the key of a `diff`. Empty if another `diff` has the same."""
     has_target: bool = False
-    """Whether later steps write the changes of a `diff`."""
+    """Whether later steps write the changes of a `diff` without reporting which they have sent."""
     resends: bool = False
     """Whether they all overwrite, so that a dead letter's change can safely be output again."""
+    receivers: tuple[str, ...] = ()
+    """The names of its `ChangeReceiver` steps."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChangeReceiver:
+    """A `once` step that gets the changes of a `diff` step."""
+
+    name: str
+    """A name that stays the same if the step moves into or out of a block."""
+    diff: str
+    can_skip: bool
+    """Whether no later write needs its response, and no earlier one may empty its target."""
+    is_combined: bool
+    is_looped: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -400,6 +415,9 @@ class ProgressPlan:
     bookmarks: Mapping[str, Bookmarks] = field(default_factory=dict)
     final_steps: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """For a `dedup` step, the steps whose output documents have been delivered in full."""
+    early_writes: tuple[str, ...] = ()
+    """The other writes after a `dedup` step that must not repeat."""
+    receivers: Mapping[str, ChangeReceiver] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -424,6 +442,8 @@ class StepFlow:
     """Whether the step splits combined documents, or the responses to them."""
     adds_data: bool
     """Whether the output may hold data that the input does not have."""
+    checked_target: str = ""
+    """The target whose response to a bulk request this step checks, one result at a time."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,11 +2,18 @@
 
 import hashlib
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from molecule.definition.process import bookmarks, rereads, step_roles
-from molecule.definition.process.model import BaselinePlan, ProgressPlan, StepNode, TriggerNode
+from molecule.definition.process.model import (
+    BaselinePlan,
+    ChangeReceiver,
+    OutputMode,
+    ProgressPlan,
+    StepNode,
+    TriggerNode,
+)
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 from molecule.model.effect import Effect, WriteKind
@@ -21,20 +28,75 @@ _REPORTING_STEPS: Final = frozenset({"log", "map", "set", "notify", "aggregate",
 def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
     """Return the plan for the steps of a process."""
     every = list(step_roles.nested(steps))
+    receivers = dict(_receivers(steps, every))
+    final_steps = {
+        one.path: _final_steps(steps, every, one) for one in every if one.type == "dedup"
+    }
     return ProgressPlan(
-        dict(_baselines(steps, every, trigger)),
+        dict(_baselines(steps, every, trigger, receivers)),
         tuple(step for step in every if step.type == "diff" or step_roles.replaces_rows(step)),
         dict(bookmarks.find(steps)),
-        {
-            step.path: final
-            for step in every
-            if step.type == "dedup" and (final := _final_steps(steps, every, step))
-        },
+        {dedup: final for dedup, final in final_steps.items() if final},
+        tuple(
+            write.path
+            for dedup, final in final_steps.items()
+            for write in step_roles.after(steps, dedup)
+            if write.path not in final and _must_not_repeat(every, write)
+            if write.effect is Effect.ONCE or not _may_be_emptied(steps, dedup, write)
+        ),
+        receivers,
     )
 
 
+def _must_not_repeat(every: list[StepNode], write: StepNode) -> bool:
+    """Return whether a write outlasts a failure, and another execution would apply it again."""
+    is_keyed = rereads.relies_on_keys(write) and rereads.is_deduplicated(write)
+    is_added = (is_keyed or write.appends_list) and write.effect_key is None
+    if not (step_roles.delivers(write) and (write.effect is Effect.ONCE or is_added)):
+        return False
+    is_undone = any(one.undo for one in (write, *_around(every, write)))
+    is_refresh = write.writes.kind is WriteKind.CLEAR or rereads.clearing_steps(every, write)
+    return not (is_undone or is_refresh)
+
+
+def _may_be_emptied(steps: Sequence[StepNode], path: str, write: StepNode) -> bool:
+    """Return whether a step before `path` may remove what earlier executions have written."""
+    return bool(rereads.removing_steps(list(step_roles.before(steps, path)), write))
+
+
+def _receivers(
+    steps: Sequence[StepNode], every: list[StepNode]
+) -> Iterator[tuple[str, ChangeReceiver]]:
+    for diff in (step for step in every if step.type == "diff"):
+        later = list(step_roles.after(steps, diff.path))
+        for step in later:
+            if step.effect is not Effect.ONCE or not _must_not_repeat(every, step):
+                continue
+            around = _around(every, step)
+            if any(one.spec.per == "block:each" and one.component.spread for one in around):
+                continue  # Child executions do not report their requests to the parent.
+            between = (one for one in step_roles.before(steps, step.path) if one in later)
+            is_last = not any(map(step_roles.delivers, step_roles.after(steps, step.path)))
+            is_unused = is_last or step.output.mode is OutputMode.KEEP
+            receiver = ChangeReceiver(
+                name=_name(every, step),
+                diff=diff.path,
+                can_skip=is_unused and not _may_be_emptied(steps, diff.path, step),
+                is_combined=any(map(step_roles.combines, between)),
+                is_looped=any(one.spec.per == "block:rounds" for one in around),
+            )
+            yield step.path, receiver
+
+
+def _around(every: list[StepNode], step: StepNode) -> list[StepNode]:
+    return [block for block in every if step_roles.is_inside(step.path, block)]
+
+
 def _baselines(
-    steps: Sequence[StepNode], every: list[StepNode], trigger: TriggerNode
+    steps: Sequence[StepNode],
+    every: list[StepNode],
+    trigger: TriggerNode,
+    receivers: Mapping[str, ChangeReceiver],
 ) -> Iterator[tuple[str, BaselinePlan]]:
     sources = {step.path: _source(steps, step, trigger) for step in every if step.type == "diff"}
     uses = Counter(sources.values())
@@ -45,7 +107,9 @@ def _baselines(
             writes = list(filter(step_roles.delivers, step_roles.after(steps, step.path)))
             resends = bool(writes) and _only_overwrite(writes)
             own_source = source if uses[source] == 1 else ""
-            yield step.path, BaselinePlan(_name(every, step), own_source, bool(writes), resends)
+            names = tuple(one.name for one in receivers.values() if one.diff == step.path)
+            name, has_target = _name(every, step), len(writes) > len(names)
+            yield step.path, BaselinePlan(name, own_source, has_target, resends, names)
 
 
 def _final_steps(
@@ -57,7 +121,7 @@ def _final_steps(
     # An earlier write may clear the target, which then needs every row again.
     if not writes or any(map(step_roles.delivers, step_roles.before(steps, dedup.path))):
         return frozenset()
-    around = [block for block in every if step_roles.is_inside(dedup.path, block)]
+    around = _around(every, dedup)
     on_the_way = later[: later.index(writes[-1])]
     is_traceable = not (
         dedup.effect_key

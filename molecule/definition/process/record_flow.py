@@ -20,6 +20,7 @@ _ONE_TO_ONE: Final = frozenset({"map", "set", "log", "message", "sort", "running
 _SPLITTING: Final = frozenset({"", "split", "xml.split", "script", "join", "data.decompress"})
 _FOLLOWED: Final = frozenset({"combine", "xml.combine", "aggregate", "join", "diff"})
 """The list steps whose output can be attributed to their inputs."""
+_CHECKS: Final = frozenset({"raise", "assert", "validate"})
 _DESTINATION_FIELDS: Final = ("table", "object", "stream")
 
 
@@ -36,6 +37,8 @@ class _Position:
     is_unpacked: bool = False
     is_grouped: bool = False
     """Whether each document is a combined one, or the response to one."""
+    answered_by: str = ""
+    """The target whose response to a bulk request the documents hold."""
 
 
 def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> RecordFlow:
@@ -79,6 +82,7 @@ def _walk(
             step_roles.combines(step),
             at.is_grouped and _splits(step),
             _adds_data(step, role),
+            at.answered_by if at.answered_by and _checks_results(step, at) else "",
         )
         for undo in [one for one in step_roles.nested(step.undo) if step_roles.delivers(one)][-1:]:
             flows[undo.path] = replace(
@@ -127,6 +131,9 @@ def _walk_paths(
 
 def _after(step: StepNode, role: Role, at: _Position) -> _Position:
     at = replace(at, upstream=frozenset({step.path, *(() if _is_opaque(step) else at.upstream)}))
+    if role in (Role.TARGET, Role.SOURCE) or step_roles.combines(step):
+        is_bulk = role is Role.TARGET and at.is_grouped and step.output.mode is not OutputMode.KEEP
+        at = replace(at, answered_by=step.path if is_bulk else "")
     splits = role is Role.VARYING and step.kind == "step" and step.built_in_type in _SPLITTING
     if not (
         splits or step_roles.flattens(step) or role is Role.SOURCE or step_roles.combines(step)
@@ -169,6 +176,12 @@ def _role(step: StepNode) -> Role:
     if step_roles.flattens(step) or (step.built_in_type == "map" and step.config.boolean("nest")):
         return Role.VARYING
     return Role.PLAIN if step.built_in_type in _ONE_TO_ONE else Role.VARYING
+
+
+def _checks_results(step: StepNode, at: _Position) -> bool:
+    body = step.paths.get("body", ())
+    checks = any(one.type in _CHECKS for one in (step, *step_roles.nested(body)))
+    return checks and not (at.is_grouped or at.is_handler or _writes(body))
 
 
 def _splits(step: StepNode) -> bool:

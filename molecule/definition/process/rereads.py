@@ -80,9 +80,7 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
         if step.path not in harmless and relies_on_keys(step)
         if (
             removers := tuple(
-                one.path
-                for one in removing_steps(every, step)
-                if reads or not _is_deduplicated(one)
+                one.path for one in removing_steps(every, step) if reads or not is_deduplicated(one)
             )
         )
     }
@@ -141,7 +139,8 @@ def repeated_removals(definition: ProcessDefinition, write: str) -> list[str]:
     ]
 
 
-def _is_deduplicated(step: StepNode) -> bool:
+def is_deduplicated(step: StepNode) -> bool:
+    """Return whether the target records the effect key together with the write."""
     return bool(_setting(step, "exactly_once"))
 
 
@@ -194,7 +193,7 @@ def _empties(step: StepNode, later: Writes) -> bool:
     first = step.writes
     if first.kind is WriteKind.CLEAR:
         return _share_target(first, later) if first.targets else later.kind is WriteKind.APPEND
-    is_single = step.effect is Effect.ONCE or _is_deduplicated(step)
+    is_single = step.effect is Effect.ONCE or is_deduplicated(step)
     return first.kind is WriteKind.DELETE and not is_single and _share_target(first, later)
 
 

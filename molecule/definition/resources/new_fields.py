@@ -20,6 +20,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*.*", "nulls=omit"): 8,
     ("*.write", "format=auto"): 8,
     ("*.write", "if_exists"): 8,
+    ("*.write", "if_unreadable"): 10,
     ("*.watch", "if_grown"): 8,
     ("*.watch", "if_duplicate"): 9,
     ("*", "auth.algorithm=?S384"): 8,

@@ -8,6 +8,7 @@ records can enter in another way, because an erasure must then read the executio
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from itertools import groupby
 from typing import Any
 
@@ -106,12 +107,16 @@ def keys_of(run: Run, key: Key, part: Rows | list[Document]) -> tuple[IdList, li
     return _texts(entries.ids_of(part), _evaluate(key, part, names))
 
 
+@lru_cache(maxsize=256)
+def _copied_field(source: str) -> str:
+    path = field_usage(source).copied
+    return str(path.steps[-1]) if path and path.steps else ""
+
+
 def field_link(key: Key) -> dict[str, str] | None:
     """Return the `link` that names the field of a key, unless the key is computed."""
-    if isinstance(key, str):
-        return {"field": key}
-    path = field_usage(key.source).copied
-    return {"field": str(path.steps[-1])} if path and path.steps else None
+    name = key if isinstance(key, str) else _copied_field(key.source)
+    return {"field": name} if name else None
 
 
 def _is_only_list(run: Run, step: str) -> bool:
@@ -151,9 +156,9 @@ def _record_keys(
         for name, (own, texts) in keys.items():
             if texts and head.step not in ledger.keyed.setdefault(name, []):
                 ledger.keyed[name].append(head.step)
-            named = replace(head, detail=name, system=ALL_RECORDS)
+            named = replace(head, detail=name, system=ALL_RECORDS, link=field_link(wanted[name]))
             if not _is_only_list(run, head.step):
-                named.system, named.link = "", field_link(wanted[name])
+                named.system = ""
             entries.write(run, named, own, keys=key_digests(name, texts))
         absent = {name: wanted[name] for name, (_, texts) in keys.items() if not texts}
         if absent and not head.marks and (members := _array_items(run, head, part)):

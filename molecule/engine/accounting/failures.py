@@ -54,6 +54,8 @@ def set_aside(
     if (flow := run.ledger.flow.steps.get(node.path)) is None:
         return
     run.ledger.count(node.path, kind.value, count_documents(items))
+    if flow.checked_target in run.ledger.counts and kind is not Kind.CONTINUED:
+        run.ledger.count(flow.checked_target, "declined", count_documents(items))
     if flow.facts.packer and kind is not Kind.CONTINUED:
         lists = (one.value for one in items if type(one.value) is list and one.value)
         run.ledger.count(node.path, "rejected_members", sum(len(one) - 1 for one in lists))

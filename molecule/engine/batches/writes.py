@@ -89,7 +89,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     if frame.node.effect is Effect.ONCE:
         limit = min(limit, _ONCE_ROWS_MAX)
     first = items[frame.next]
-    if state.is_refused or run.facts.skipped:
+    if state.is_refused or run.facts.skipped or frame.node.path in run.held.repeats:
         return None
     if is_batch(first):
         if error_catching.has_failed_siblings(frame.sequence):

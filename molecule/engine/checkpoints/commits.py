@@ -33,7 +33,7 @@ from molecule.engine.protocol.instructions import (
     PlannedIntent,
     ResumePoint,
 )
-from molecule.engine.recovery import resume_points, version_checks
+from molecule.engine.recovery import partial_deliveries, resume_points, version_checks
 from molecule.engine.state.document_lists import DocumentList, block_of
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
@@ -181,6 +181,7 @@ class Committer:
             undo,
             run.caught_errors,
             tally=_tally(run, is_running=run.facts.marks_running and not self.is_finished),
+            partial_delivery=partial_deliveries.report(run, is_running=not self.is_finished),
         )
 
     def _finish(self, run: Run) -> Finish:
@@ -204,6 +205,8 @@ class Committer:
         is_held = bool(run.held) and state is ExecutionState.COMPLETED and not run.facts.part_of
         if is_held:
             undelivered_rows.record_in_timeline(run)
+        if state is ExecutionState.FAILED:
+            partial_deliveries.on_failed(run)
         is_kept = state is ExecutionState.FAILED and run.facts.keeps_resume_point
         updates, run.unsent = run.unsent, UnsentUpdates()
         return Finish(
@@ -228,6 +231,7 @@ class Committer:
             rows=None if is_resumable or run.load is None else run.load.totals,
             journal=run.ledger.journal.take() if run.ledger.journal else (),
             tally=_tally(run, is_running=False),
+            partial_delivery=partial_deliveries.report(run, is_running=False),
             resume_point=self._resume_point(run, failure) if is_kept and failure else None,
             held=run.held if is_held else None,
         )

@@ -24,6 +24,7 @@ from molecule.engine.flow import (
 from molecule.engine.protocol.events import SELECTED, BatchesRan, BatchOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, StepNote
+from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Branches, Paths, Sequence, Try
 from molecule.engine.state.run_state import Run
@@ -130,6 +131,7 @@ def on_ran(run: Run, frame: Batched, event: BatchesRan) -> None:
         # The output depends on the cluster's state, so no request may use it before a checkpoint.
         run.progress.results += 1
         run.progress.effects = run.progress.results
+        repeated_changes.on_compared(run, node, outcome.repeats)
     variable_access.apply_changes(run, event.call)
     notes = (frame.detail, *event.notes, *step_outcomes.respond(run, outcome.answers))
     if len(frame.detail) <= run.limits.timeline_text_length_max:

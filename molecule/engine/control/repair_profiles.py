@@ -58,6 +58,13 @@ class _Analysis:
         )
         following = step_roles.after(self._top, first.path) if first and not reads_once else ()
         return RepairProfile(
+            passes_reserved_rows=bool(definition.progress.early_writes)
+            and (
+                bool(definition.progress.bookmarks)
+                or any(
+                    steps[one.path].saves_progress and one.type != "dedup" for one in self._every
+                )
+            ),
             has_fixed_source=first is not None and _is_fixed(first),
             reloads=tuple(
                 one.path
@@ -117,6 +124,7 @@ class _Analysis:
             and not any(one.spec.per == "block:rounds" for one in around)
             and not any(one.path in plan.reads or step_roles.combines(one) for one in earlier),
             shares_intents=isinstance(node.component, BatchOperation | JointOperation),
+            skips_sent_changes=path in self._definition.progress.receivers,
             is_loop=node.spec.per == "block:rounds",
             entry=start_at_step.entry_of(places) if places else path.rpartition("/")[0],
             needs_list=tuple(self._needing_list_among(later, around)),

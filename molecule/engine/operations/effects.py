@@ -15,7 +15,7 @@ from dataclasses import replace
 from functools import partial
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
-from molecule.component.clients.queue_clients import TakenItems
+from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
 from molecule.definition.process.model import OnError
@@ -57,7 +57,7 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests
 from molecule.engine.protocol.rejected_records import JointReply
-from molecule.engine.recovery import resume_points
+from molecule.engine.recovery import repeated_changes, resume_points
 from molecule.engine.state.frames import (
     NO_KEY,
     Batching,
@@ -147,6 +147,7 @@ def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
         return False
     frame.needs, frame.request = writes.needs(run, state), request
     frame.key = step_contexts.generated_key(run, frame.sequence, frame.node, _current(frame).id)
+    repeated_changes.on_batch_started(run, frame, writes.current(frame))
     send(run, frame)
     return True
 
@@ -336,6 +337,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     if isinstance(event.reply, TakenItems) and event.reply.is_older:
         # The cluster stores this, so later owners start with the same assumption.
         run.facts = replace(run.facts, assume=run.facts.assume or "verify", has_new_keys=True)
+    elif isinstance(event.reply, ComparedList):
+        repeated_changes.on_compared(run, frame.node, event.reply.repeats)
     if frame.sequence.dropped:
         outputs = resume_points.late_outputs(run, frame, event.reply, values)
         operation_progress.finish_document(frame, outputs)
@@ -664,6 +667,7 @@ def _abandon(run: Run, frame: Effects) -> None:
 def _dead_letter_abandoned(run: Run, frame: Effects) -> None:
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
+    repeated_changes.on_sent(run, frame, [_current(frame)], is_certain=False)
     for document in run.lists.documents([_current(frame)]):
         failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
         letter = dead_letter_parents.attach(run, frame.sequence, document)
@@ -700,6 +704,8 @@ def _prepare(run: Run, frame: Effects) -> None:
         if is_batch(document):
             break
         wanted = step_contexts.should_run(run, sequence, node, document)
+        if run.held.repeats and wanted is True:
+            wanted = repeated_changes.should_send(run, frame, document)
         request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
         frame.batch.append(Prepared(document, request))
         if request is _UNPREPARED:
@@ -745,6 +751,10 @@ def _fail_document(run: Run, frame: Effects, document: Document, failure: Failur
     intent_groups.end(run, has_failed=True)
     frame.failed = failure.at(frame.node.path)
     node = frame.node
+    if failure.code in (repeated_changes.MAY_REPEAT, repeated_changes.REVERTED):
+        onward = repeated_changes.set_aside(run, frame, document, failure)
+        operation_progress.finish_document(frame, onward)
+        return True
     if frame.joint is failure and joint_rows.fails_step(frame):
         node = replace(node, on_error=OnError.FAIL)
     outputs = step_outcomes.apply_on_error(run, frame.sequence, node, document, failure)

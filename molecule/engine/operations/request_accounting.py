@@ -9,6 +9,7 @@ from molecule.definition.process.model import StepFlow
 from molecule.definition.process.record_flow import FILE_CONNECTORS
 from molecule.engine.accounting import entries
 from molecule.engine.flow import step_accounting
+from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
@@ -26,6 +27,10 @@ def count(run: Run, frame: Effects, name: str, number: int = 1) -> None:
 
 def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     """Account for a reply to the request of one document, which may be one page of several."""
+    if frame.node.path in run.process.definition.progress.receivers:
+        is_whole = reply.next_request is None and not reply.failed_records
+        sent = [frame.sequence.documents[frame.next]]
+        repeated_changes.on_sent(run, frame, sent, is_certain=is_whole)
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, document = run.ledger, frame.sequence.documents[frame.next]
@@ -80,6 +85,7 @@ def on_batch_written(
     run: Run, frame: Effects, items: Sequence[Document], refused: Collection[int], reply: Reply
 ) -> None:
     """Account for a write of several documents, without those at the indexes in `refused`."""
+    repeated_changes.on_sent(run, frame, items, refused)
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, path = run.ledger, frame.node.path

@@ -14,6 +14,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited, SignalCheck
 from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document
+from molecule.model.encoding.sent_changes import Changes
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
 from molecule.model.runtime.execution_states import WaitReason
 
@@ -119,6 +120,8 @@ class BatchOutcome:
     """The number of documents whose `when` is false."""
     ends: bool = False
     pauses: bool = False
+    repeats: dict[str, Changes] = field(default_factory=dict)
+    """For a `diff` step, the changes that each `once` step must not send."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,9 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Final
 
+from molecule.model.encoding import sent_changes
 from molecule.model.encoding.key_sets import digest
+from molecule.model.encoding.sent_changes import Changes
 
 _EFFECTS_MAX: Final = 4_000
 _ROWS_MAX: Final = 4_000
@@ -25,10 +27,17 @@ class HeldProgress:
     """For each step that needs a whole list, the keys of the rows that were set aside before it.
     An unknown key is empty.
     """
+    sent: dict[str, Changes] = field(default_factory=dict)
+    """The changes from `diff` that each `once` step has sent."""
+    repeats: dict[str, Changes] = field(default_factory=dict)
+    """Those that it must not send."""
+    reserves_keys: bool = False
+    """Whether the execution resumes one whose `dedup` keys are reserved."""
 
     def __bool__(self) -> bool:
         """Return whether there is anything to store."""
-        return bool(self.reasons or self.undelivered or self.missing)
+        is_partial = self.sent or self.repeats or self.reserves_keys
+        return bool(self.reasons or self.undelivered or self.missing or is_partial)
 
     def add_undelivered(self, step: str, positions: Iterable[int]) -> None:
         """Note changes that must come again. If they are too many, hold back the whole step."""
@@ -64,6 +73,9 @@ class HeldProgress:
             "all_claims": self.all_claims,
             "undelivered": {step: sorted(rows) for step, rows in self.undelivered.items()},
             "missing": {step: sorted(keys) for step, keys in self.missing.items()},
+            "sent": sent_changes.encode(self.sent),
+            "repeats": sent_changes.encode(self.repeats),
+            "reserves_keys": self.reserves_keys,
         }
 
     def add(self, encoded: Mapping[str, Any] | None) -> None:
@@ -76,3 +88,6 @@ class HeldProgress:
                 self.add_undelivered(step, positions)
             for step, keys in encoded.get("missing", {}).items():
                 self.add_missing(step, keys)
+            self.sent |= sent_changes.decode(encoded.get("sent", ""))
+            self.repeats |= sent_changes.decode(encoded.get("repeats", ""))
+            self.reserves_keys |= encoded.get("reserves_keys", False)

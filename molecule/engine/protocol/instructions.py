@@ -103,6 +103,15 @@ class Blob:
     content: bytes
 
 
+@dataclass(frozen=True, slots=True)
+class PartialDelivery:
+    """The work that later executions must not repeat if this one does not complete."""
+
+    reserves_keys: bool
+    sent: dict[str, str]
+    """For each `diff` step, the encoded changes that `once` steps have sent."""
+
+
 @dataclass(slots=True)
 class Checkpoint:
     """A point from which the execution can resume.
@@ -121,6 +130,7 @@ class Checkpoint:
     compensation runs, and otherwise empty.
     """
     caught_errors: int = 0
+    partial_delivery: PartialDelivery | None = field(default=None, kw_only=True)
     tally: bytes = b""
 
 
@@ -402,6 +412,7 @@ class Finish:
     resume_point: ResumePoint | None = None
     held: HeldProgress | None = None
     journal: tuple[JournalPart, ...] = ()
+    partial_delivery: PartialDelivery | None = field(default=None, kw_only=True)
     tally: bytes = b""
     """The counts of all attempts; see `model/records/tally.py`."""
 

@@ -12,6 +12,8 @@ from typing import Any, Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Reply
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, Failure
@@ -116,11 +118,19 @@ def _obstacles(run: Run) -> Iterator[str]:
     is_saving = run.variables is not None and run.variables.phase is Phase.SAVING
     for top in run.steps if is_saving else run.steps[: run.roots[0].index + 1]:
         for step in top.all_steps():
-            if version_checks.is_released_on_failure(step):
+            if version_checks.is_released_on_failure(step) and not _is_reserved(run, step):
                 yield f"the failure reverted what step {step.path} ({step.type}) had recorded"
     for step in run.process.definition.all_steps():
         if step.type == "await":
             yield f"the signals for step {step.path} are addressed to the failed execution"
+
+
+def _is_reserved(run: Run, step: StepNode) -> bool:
+    """Return whether the rows that a step has output are duplicates for other executions."""
+    later = step_roles.after(run.steps, step.path)
+    # The rows that a handled error has skipped are not among the saved documents.
+    is_kept = run.held.reserves_keys and not run.held.reasons
+    return is_kept and any(one.type == "dedup" for one in (step, *later))
 
 
 def affected_steps(run: Run) -> tuple[str, ...]:

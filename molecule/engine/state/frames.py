@@ -269,6 +269,8 @@ class Effects:
     """Set if the documents share one request; see `operations/joint_writes.py`."""
     intended: dict[EffectKey, tuple[Request, EncodedBlock]] = field(default_factory=dict)
     """The requests of later documents that have an intent; see `operations/intent_groups.py`."""
+    batch_changes: int = field(default=0, kw_only=True)
+    """The changes in the current batch, if known; see `recovery/repeated_changes.py`."""
     group_size: int = 1
     """The number of intents that the next commit may hold."""
 

@@ -119,6 +119,8 @@ class ExecutionFacts:
     """Whether the cluster can store dead letters in batches."""
     keeps_journal: bool = False
     """Whether the cluster stores the record journal of a process that tracks business keys."""
+    reports_deliveries: bool = field(default=False, kw_only=True)
+    """Whether the cluster stores a `PartialDelivery`."""
     marks_running: bool = False
     """Whether all nodes understand `tally.RUNNING`."""
     counted_writes: dict[str, int] | None = None

@@ -10,6 +10,8 @@ from molecule.model.document import DocumentRef
 AMEND: Final = "amend"
 MERGE: Final = "merge"
 """The stages of `CompareSet` that follow the comparison itself."""
+RENAMED: Final = "renamed"
+"""Takes the place of the sent changes in a set that a renamed step has taken over."""
 
 
 class UncertainBaseline(NamedTuple):
@@ -19,6 +21,8 @@ class UncertainBaseline(NamedTuple):
     unsettled: Sequence[DocumentRef]
     undelivered: Sequence[int]
     previous: DocumentRef | None
+    sent: Sequence[str]
+    """For each unsettled set, the digest of its baseline and the changes that were sent."""
 
     def encode(self) -> str:
         """Return the answer."""
@@ -26,14 +30,16 @@ class UncertainBaseline(NamedTuple):
             [one.digest, one.size_bytes] if one else None
             for one in (self.settled, self.previous, *self.unsettled)
         ]
-        return orjson.dumps({"uncertain": sets, "undelivered": self.undelivered}).decode()
+        return orjson.dumps(
+            {"uncertain": sets, "undelivered": self.undelivered, "sent": self.sent}
+        ).decode()
 
     @classmethod
     def decode(cls, content: bytes) -> "UncertainBaseline":
         """Reverse `encode`."""
         tree = orjson.loads(content)
         settled, previous, *rest = (DocumentRef(*one) if one else None for one in tree["uncertain"])
-        return cls(settled, list(filter(None, rest)), tree["undelivered"], previous)
+        return cls(settled, list(filter(None, rest)), tree["undelivered"], previous, tree["sent"])
 
 
 def is_uncertain(content: bytes) -> bool:

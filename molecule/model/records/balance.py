@@ -160,7 +160,10 @@ class _Calculation:
         members = max(raw["members"], max(raw["sent"], raw["refused"]) - raw["done"], 0)
         records = self._records(facts, raw["done"], members)
         missing = max(raw["sent"] - raw["accepted"] - raw["skipped"] - raw["refused"], 0)
-        counts.delivered = max(records - raw["refused"] - raw["skipped"] - missing, 0)
+        # The step that has found a record declined in the response counts it as rejected.
+        counts.delivered = max(
+            records - raw["refused"] - raw["declined"] - raw["skipped"] - missing, 0
+        )
         counts.filtered += raw["skipped"]
         counts.unexplained += missing
 

@@ -186,6 +186,14 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the execution's node was lost, and the process sets `failover: fail`",
         "check what the execution had already done, then resubmit it if needed",
     ),
+    "change_may_repeat": (
+        "an execution that did not complete may have sent this change from `diff` already",
+        "check the target, then run `molecule repair` with `--skip STEP` or `--repeat`",
+    ),
+    "change_reverted": (
+        "the source has taken back a change from `diff` that a `once` step had already sent",
+        "correct the target, then discard the dead letter",
+    ),
     "given_up": (
         "an operator marked the execution as failed",
         "no action is needed; an operator made this decision",

@@ -46,6 +46,8 @@ class StepProfile:
     """Whether each effect key names a document that a rerun gives the same id."""
     shares_intents: bool = False
     """Whether one intent may cover several documents."""
+    skips_sent_changes: bool = False
+    """Whether it leaves out the changes from `diff` that a failed execution has sent."""
     is_loop: bool = False
     entry: str = ""
     """The enclosing block at which an execution must start instead, if any."""
@@ -73,6 +75,8 @@ class RepairProfile:
     """Whether a rerun writes the source's present data, however old its input is."""
     is_mirror: bool = False
     """Whether it also reads the same source each time, and only overwrites its targets."""
+    passes_reserved_rows: bool = False
+    """Whether a cursor or other progress can move past the rows that `dedup` has reserved."""
     has_fixed_source: bool = False
     """Whether every execution reads the same file, query or address."""
     reloads: tuple[str, ...] = ()

@@ -29,7 +29,10 @@ _GAPS: Final = {
     ),
 }
 _OUT_OF_SCOPE: Final = {
-    "other_peoples_executions": "executions whose records all have other values of this key",
+    "other_peoples_executions": (
+        "a short or numeric value in another person's record, unless its field has the name of "
+        "the key or of the tracked field"
+    ),
     "derived_values": "totals, digests and copies that have neither the key nor a tracked record",
     "worker_memory": "values of cache.put; a worker drops them before its next durable execution",
     "logs": "node logs, traces, alerts and audit records",

@@ -14,7 +14,7 @@ from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_builder import SHORT_LIST_MAX, InMemory
 from molecule.component.batches.list_step import reject_rows
 from molecule.component.batches.mapping import evaluate_column, keys_and_errors
-from molecule.component.clients.queue_clients import Comparer
+from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -32,6 +32,7 @@ from molecule.model.naming.ids import EffectKey
 from molecule.steps.lists import diff_entries
 from molecule.steps.lists.diff_comparison import Comparison, entries_of
 from molecule.steps.lists.diff_entries import are_equal, change, to_text
+from molecule.steps.lists.diff_repeats import Repeats
 
 _Entry = tuple[str, Any, Any]
 """A document's key, its value and the part of the value that is compared."""
@@ -122,11 +123,14 @@ class Diff:
         encoded = await run(payload.encode_value, entries)
         call.before_send()
         baseline = await client.compare(request.body["step"], encoded, effect_key=call.effect_key)
-        if is_uncertain(baseline) or diff_entries.is_in_parts(baseline):
+        is_short = not (is_uncertain(baseline) or diff_entries.is_in_parts(baseline))
+        changes = await run(self._changes, entries, baseline) if is_short else None
+        if changes is None:
             return await self._compare_in_key_order(client, request, baseline, call)
-        changes = await run(self._changes, entries, baseline)
         types = _change_types(request.body.get("types", {}))
-        return Reply(tuple(changes), f"{request.target}: {len(changes)} changed", types=types)
+        return ComparedList(
+            tuple(changes), f"{request.target}: {len(changes)} changed", types=types
+        )
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Sort the list by key, store it in parts, and merge it with the baseline."""
@@ -147,22 +151,26 @@ class Diff:
                     "an unknown key was set aside; correct that row at its source"
                 )
         parent, count = document_lists.packed_id(first.id, step_path), 0
-        for pairs in comparison.changes(entries_of(copies), previous()):
+        repeats = Repeats(source.repeats, self._item)
+        for pairs in map(repeats.add, comparison.changes(entries_of(copies), previous())):
             values = list(starmap(diff_entries.change_of, pairs))
             rows = Rows.of_values(values, _change_types(types))
             yield replace(rows, parent=parent, first=count, properties=first.properties)
             count += len(values)
+        source.repeats.update(repeats.result())
 
-    def _changes(self, entries: list[_Entry], baseline: bytes) -> list[dict[str, Any]]:
+    def _changes(self, entries: list[_Entry], baseline: bytes) -> list[dict[str, Any]] | None:
+        """Compare with a short baseline, unless it has an entry in doubt."""
         last: list[list[Any]] = payload.decode_value(baseline) if baseline else []
         before = {entry[0]: entry[1:] for entry in last}
-        doubts = {entry[0]: entry[-1] for entry in last if entry[3:]}
+        if any(entry[3:] for entry in last):
+            return None
         changes = []
         for key, value, compared in entries:
             previous = before.pop(key, None)
-            if previous is None or doubts.get(key) == "added":
+            if previous is None:
                 changes.append(change("added", key, value, None))
-            elif key in doubts or not (
+            elif not (
                 are_equal(compared, previous[1]) if self._compare else are_equal(value, previous[0])
             ):
                 changes.append(change("changed", key, value, previous[0]))
@@ -174,6 +182,7 @@ class Diff:
     ) -> Reply:
         """Compare a list that is in memory with a baseline that may not fit there."""
         loop, builder = asyncio.get_running_loop(), call.list_builder
+        repeats = Repeats(client.receivers(request.body["step"]), self._item)
 
         def wait_for(work: Coroutine[Any, Any, _Result]) -> _Result:
             async def with_new_timeout() -> _Result:
@@ -197,7 +206,8 @@ class Diff:
                 amend,
             )
             new = sorted(diff_entries.numbered(request.body["entries"]))
-            pairs = chain.from_iterable(comparison.changes(new, comparison.previous(baseline)()))
+            batches = comparison.changes(new, comparison.previous(baseline)())
+            pairs = chain.from_iterable(map(repeats.add, batches))
             changes = starmap(diff_entries.change_of, pairs)
             if builder is None:
                 return _in_memory(changes, len(new) + _REMOVED_IN_MEMORY_MAX)
@@ -205,10 +215,11 @@ class Diff:
             return builder.finish()
 
         values = await asyncio.to_thread(compare)
-        return Reply(
+        return ComparedList(
             values,
             f"{request.target}: {len(values) if builder is None else builder.count} changed",
             types=_change_types(request.body.get("types", {})),
+            repeats=repeats.result(),
         )
 
     def _parts(

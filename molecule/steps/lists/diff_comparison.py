@@ -7,17 +7,21 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, islice
+from typing import Any
 
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_builder import SHORT_LIST_MAX, Spilled
 from molecule.model.document import DocumentRef
+from molecule.model.encoding import sent_changes
+from molecule.model.encoding.sent_changes import Changes
 from molecule.model.encoding.uncertain_baselines import (
     AMEND,
     MERGE,
+    RENAMED,
     UncertainBaseline,
     is_uncertain,
 )
-from molecule.steps.lists import diff_entries
+from molecule.steps.lists import diff_entries, diff_repeats
 from molecule.steps.lists.diff_entries import DOUBT, KEY, VALUE, Difference, Entry, differences
 
 
@@ -48,7 +52,7 @@ class Comparison:
             return partial(diff_entries.in_key_order, baseline, self.fetch)
         sets = UncertainBaseline.decode(baseline)
         merged = self._first_of_each_key(
-            chain(map(_in_doubt, self._uncertain_changes(sets)), self._read(sets.settled))
+            chain(self._entries_in_doubt(sets), self._read(sets.settled))
         )
         self.amend(*self.store(merged), MERGE)
         return partial(entries_of, merged)
@@ -81,27 +85,40 @@ class Comparison:
         pairs = differences(new, previous, self.compared_item)
         return diff_entries.in_output_order(pairs, self.spill)
 
-    def _uncertain_changes(self, sets: UncertainBaseline) -> Iterator[Difference]:
+    def _entries_in_doubt(self, sets: UncertainBaseline) -> Iterator[Entry]:
         if undelivered := set(sets.undelivered):
             last = self.changes(self._read(sets.settled), self._read(sets.previous))
             numbered = enumerate(chain.from_iterable(last))
-            yield from (pair for position, pair in numbered if position in undelivered)
-        for other in sets.unsettled:
-            yield from differences(self._read(other), self._read(sets.settled), self.compared_item)
+            yield from (_in_doubt(pair) for position, pair in numbered if position in undelivered)
+        for other, report in zip(sets.unsettled, sets.sent, strict=True):
+            base, _, encoded = report.partition(" ")
+            sent, marks = sent_changes.decode(encoded), [RENAMED] if report == RENAMED else []
+            if base != (sets.settled.digest if sets.settled else ""):
+                # A concurrent execution has replaced the list that the positions refer to.
+                sent = dict.fromkeys(sent, Changes(in_doubt=sent_changes.ALL))
+            pairs = chain.from_iterable(self.changes(self._read(other), self._read(sets.settled)))
+            for position, pair in enumerate(pairs):
+                requests = diff_repeats.requests(pair.new, self.compared_item, position, sent)
+                yield *_in_doubt(pair), *marks, *requests
 
     def _read(self, stored: DocumentRef | None) -> Iterator[Entry]:
         return diff_entries.in_key_order(self.fetch(stored) if stored else b"", self.fetch)
 
     def _first_of_each_key(self, entries: Iterable[Entry]) -> list[Spilled]:
-        ordered, copies, last_key = ExternalSort(self.spill), [], None
+        ordered, copies = ExternalSort(self.spill), []
         for number, entry in enumerate(entries):
             ordered.add(((entry[KEY], number, entry),), len(entry[VALUE]))
+        first: list[list[Any]] = []
         for part in ordered.parts():
-            first = []
+            if complete := first[:-1]:  # The last key may continue in this part.
+                copies.append(self.spill(diff_entries.encode_part(complete)))
+            del first[:-1]
             for key, _, entry in part:
-                if key != last_key:
-                    first.append(entry)
-                last_key = key
+                if not first or first[-1][KEY] != key:
+                    first.append(list(entry))
+                else:
+                    first[-1] += [one for one in entry[DOUBT + 1 :] if one not in first[-1][DOUBT:]]
+        if first:
             copies.append(self.spill(diff_entries.encode_part(first)))
         return copies
 

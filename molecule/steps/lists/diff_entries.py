@@ -5,7 +5,8 @@ baseline of a long list is `{"parts": [[digest, size], …]}`. Each part is a JS
 compressed with Zstandard, and the entries of all parts are in key order.
 
 If the target may not hold an entry's value, the entry is *in doubt*. It then has one more item: the
-kind of change to report if the next list has its key, whatever the value is.
+kind of change to report if the next list has its key, whatever the value is. Any further items are
+described in `diff_repeats.py`.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

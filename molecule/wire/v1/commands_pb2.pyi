@@ -2860,6 +2860,7 @@ class RecordCheckpoint(_message.Message):
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     TALLY_FIELD_NUMBER: _builtins.int
+    PARTIAL_DELIVERY_FIELD_NUMBER: _builtins.int
     APPROVALS_FIELD_NUMBER: _builtins.int
     COUNTS_SIGNALS_FIELD_NUMBER: _builtins.int
     JOURNAL_FIELD_NUMBER: _builtins.int
@@ -2896,6 +2897,8 @@ class RecordCheckpoint(_message.Message):
         """Added to the execution's totals."""
 
     @_builtins.property
+    def partial_delivery(self) -> Global___PartialDelivery: ...
+    @_builtins.property
     def approvals(self) -> _containers.RepeatedCompositeFieldContainer[Global___Awaited]:
         """Approvals that may be decided until the next checkpoint or the end of the attempt."""
 
@@ -2917,13 +2920,14 @@ class RecordCheckpoint(_message.Message):
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
         tally: _builtins.bytes = ...,
+        partial_delivery: Global___PartialDelivery | None = ...,
         approvals: _abc.Iterable[Global___Awaited] | None = ...,
         counts_signals: _builtins.bool = ...,
         journal: _abc.Iterable[Global___JournalPart] | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "partial_delivery", b"partial_delivery", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "journal", b"journal", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "tally", b"tally", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "journal", b"journal", "partial_delivery", b"partial_delivery", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "tally", b"tally", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3217,6 +3221,7 @@ class EndAttempt(_message.Message):
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     TALLY_FIELD_NUMBER: _builtins.int
+    PARTIAL_DELIVERY_FIELD_NUMBER: _builtins.int
     ROWS_FIELD_NUMBER: _builtins.int
     RESUME_POINT_FIELD_NUMBER: _builtins.int
     HELD_BACK_FIELD_NUMBER: _builtins.int
@@ -3268,6 +3273,8 @@ class EndAttempt(_message.Message):
         """Added to the execution's totals."""
 
     @_builtins.property
+    def partial_delivery(self) -> Global___PartialDelivery: ...
+    @_builtins.property
     def rows(self) -> Global___RowTotals:
         """Set if the execution finishes and has had a long list."""
 
@@ -3306,18 +3313,69 @@ class EndAttempt(_message.Message):
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
         tally: _builtins.bytes = ...,
+        partial_delivery: Global___PartialDelivery | None = ...,
         rows: Global___RowTotals | None = ...,
         resume_point: Global___ResumePoint | None = ...,
         held_back: Global___HeldBack | None = ...,
         journal: _abc.Iterable[Global___JournalPart] | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "held_back", b"held_back", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "held_back", b"held_back", "partial_delivery", b"partial_delivery", "result", b"result", "resume_point", b"resume_point", "rows", b"rows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "journal", b"journal", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "held_back", b"held_back", "journal", b"journal", "partial_delivery", b"partial_delivery", "reason", b"reason", "result", b"result", "resume_point", b"resume_point", "rows", b"rows", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "tally", b"tally", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___EndAttempt: _TypeAlias = EndAttempt  # noqa: Y015
+
+@_typing.final
+class PartialDelivery(_message.Message):
+    """The work that later executions must not repeat if this one does not complete. Unset: unchanged."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RESERVES_KEYS_FIELD_NUMBER: _builtins.int
+    SENT_FIELD_NUMBER: _builtins.int
+    reserves_keys: _builtins.bool
+    """Whether only a repair may get the rows that `dedup` has claimed."""
+    @_builtins.property
+    def sent(self) -> _containers.RepeatedCompositeFieldContainer[Global___SentChanges]: ...
+    def __init__(
+        self,
+        *,
+        reserves_keys: _builtins.bool = ...,
+        sent: _abc.Iterable[Global___SentChanges] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["reserves_keys", b"reserves_keys", "sent", b"sent"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___PartialDelivery: _TypeAlias = PartialDelivery  # noqa: Y015
+
+@_typing.final
+class SentChanges(_message.Message):
+    """The changes of a `diff` step that `once` steps have sent. Only workers read `changes`."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    STEP_FIELD_NUMBER: _builtins.int
+    CHANGES_FIELD_NUMBER: _builtins.int
+    step: _builtins.str
+    changes: _builtins.str
+    def __init__(
+        self,
+        *,
+        step: _builtins.str = ...,
+        changes: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "step", b"step"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SentChanges: _TypeAlias = SentChanges  # noqa: Y015
 
 @_typing.final
 class HeldBack(_message.Message):

@@ -1280,6 +1280,7 @@ class ProgressRow(_message.Message):
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     TALLY_FIELD_NUMBER: _builtins.int
+    RESERVES_KEYS_FIELD_NUMBER: _builtins.int
     REPAIR_OF_FIELD_NUMBER: _builtins.int
     SKIPPED_FIELD_NUMBER: _builtins.int
     RESUMED_AT_FIELD_NUMBER: _builtins.int
@@ -1316,6 +1317,7 @@ class ProgressRow(_message.Message):
     """An earlier owner may have sent requests that no checkpoint records."""
     caught_errors: _builtins.int
     tally: _builtins.bytes
+    reserves_keys: _builtins.bool
     repair_of: _builtins.str
     resumed_at: _builtins.str
     """The step at which it continues a failed execution."""
@@ -1396,13 +1398,14 @@ class ProgressRow(_message.Message):
         sent_to: _abc.Iterable[_commands_pb2.SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
         tally: _builtins.bytes = ...,
+        reserves_keys: _builtins.bool = ...,
         repair_of: _builtins.str = ...,
         skipped: _abc.Iterable[_builtins.str] | None = ...,
         resumed_at: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["last_death", b"last_death", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "repair_of", b"repair_of", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "repair_of", b"repair_of", "reserves_keys", b"reserves_keys", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2465,10 +2468,12 @@ class ComparedRow(_message.Message):
     HAS_TARGET_FIELD_NUMBER: _builtins.int
     SOURCE_FIELD_NUMBER: _builtins.int
     MERGED_FIELD_NUMBER: _builtins.int
+    SENT_FIELD_NUMBER: _builtins.int
     step: _builtins.str
     name: _builtins.str
     has_target: _builtins.bool
     source: _builtins.str
+    sent: _builtins.str
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
     @_builtins.property
@@ -2496,10 +2501,11 @@ class ComparedRow(_message.Message):
         has_target: _builtins.bool = ...,
         source: _builtins.str = ...,
         merged: Global___StoredSetRow | None = ...,
+        sent: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "merged", b"merged", "set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "before_parts", b"before_parts", "has_target", b"has_target", "merged", b"merged", "name", b"name", "set", b"set", "set_parts", b"set_parts", "source", b"source", "step", b"step"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "before_parts", b"before_parts", "has_target", b"has_target", "merged", b"merged", "name", b"name", "sent", b"sent", "set", b"set", "set_parts", b"set_parts", "source", b"source", "step", b"step"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2547,6 +2553,7 @@ class BaselineDetails(_message.Message):
     UNDELIVERED_FIELD_NUMBER: _builtins.int
     PREVIOUS_FIELD_NUMBER: _builtins.int
     SOURCE_FIELD_NUMBER: _builtins.int
+    SENT_FIELD_NUMBER: _builtins.int
     source: _builtins.str
     @_builtins.property
     def unsettled(self) -> _containers.RepeatedCompositeFieldContainer[Global___StoredSetRow]: ...
@@ -2554,6 +2561,8 @@ class BaselineDetails(_message.Message):
     def undelivered(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]: ...
     @_builtins.property
     def previous(self) -> Global___StoredSetRow: ...
+    @_builtins.property
+    def sent(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -2561,10 +2570,11 @@ class BaselineDetails(_message.Message):
         undelivered: _abc.Iterable[_builtins.int] | None = ...,
         previous: Global___StoredSetRow | None = ...,
         source: _builtins.str = ...,
+        sent: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous", "source", b"source", "undelivered", b"undelivered", "unsettled", b"unsettled"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous", "sent", b"sent", "source", b"source", "undelivered", b"undelivered", "unsettled", b"unsettled"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2608,11 +2618,13 @@ class KeySetRow(_message.Message):
     WINDOW_MS_FIELD_NUMBER: _builtins.int
     UNTIL_MS_FIELD_NUMBER: _builtins.int
     RELEASED_FIELD_NUMBER: _builtins.int
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     serial: _builtins.int
     window_ms: _builtins.int
     until_ms: _builtins.int
     """Expiry time; 0: its execution has not finished."""
+    environment: _builtins.str
     @_builtins.property
     def parts(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.DocumentRef]: ...
     @_builtins.property
@@ -2626,10 +2638,11 @@ class KeySetRow(_message.Message):
         window_ms: _builtins.int = ...,
         until_ms: _builtins.int = ...,
         released: _abc.Iterable[_builtins.bytes] | None = ...,
+        environment: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "parts", b"parts", "released", b"released", "serial", b"serial", "until_ms", b"until_ms", "window_ms", b"window_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "execution", b"execution", "parts", b"parts", "released", b"released", "serial", b"serial", "until_ms", b"until_ms", "window_ms", b"window_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

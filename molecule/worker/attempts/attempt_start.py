@@ -9,7 +9,7 @@ from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.events import OpenIntent, Started
 from molecule.engine.state.run_state import ExecutionFacts
-from molecule.model.encoding import dead_letter_batches
+from molecule.model.encoding import dead_letter_batches, sent_changes
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
@@ -55,6 +55,7 @@ def execution_facts(
         has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
         keeps_failures=keeps_failures,
         keeps_journal=order.rules >= journal.RULES,
+        reports_deliveries=order.rules >= sent_changes.RULES,
         marks_running=order.rules >= tally.RUNNING_RULES,
         counted_writes=dict(order.counted_writes) if order.has_counted_writes else None,
         # Both need the same rules version.

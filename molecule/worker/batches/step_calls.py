@@ -4,6 +4,7 @@ These functions block, and run in the attempt's own thread.
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
@@ -20,6 +21,7 @@ from molecule.engine.state.list_operations import Lists
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.row_batches import Rows
+from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.exact_equality import ExactKey
 from molecule.model.naming.ids import EffectKey
@@ -54,6 +56,7 @@ def run(
         if not item.is_whole:
             return row_steps.run(item, store)
         call = _ListCall(item, store)
+        receivers = cluster.receivers(step.path) if step.type == "diff" else ()
         source = LongList(
             count_documents(call.chosen),
             call.batches,
@@ -66,13 +69,15 @@ def run(
             call.reject,
             amend_baseline=exchange_baseline,
             missing_keys=item.missing_keys,
+            repeats=dict.fromkeys(receivers, Changes()),
         )
         if step.type == "dedup" and source.count:
             return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())
         if item.carry and source.count:
             state = CarriedState(item, source, store, cluster.key_sets(EffectKey(step.path)))
             return call.finish(state.resume() if item.carry == "resume" else state.start())
-        return call.finish(step.component.process_long_list(source) if source.count else ())
+        outcome = call.finish(step.component.process_long_list(source) if source.count else ())
+        return replace(outcome, repeats=source.repeats)
     except StepError as error:
         return failures.from_error(error).at(step.path)
     except MoleculeError:

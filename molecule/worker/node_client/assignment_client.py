@@ -24,6 +24,7 @@ from molecule.engine.protocol.instructions import (
     Confirmed,
     FailedDocument,
     Finish,
+    PartialDelivery,
     PlannedIntent,
     ResumePoint,
     StepNote,
@@ -418,6 +419,8 @@ class AssignmentClient:
         body.position.CopyFrom(await self.to_payload(checkpoint.position, checkpoint.refers_to))
         body.undo, body.caught_errors = checkpoint.undo, checkpoint.caught_errors
         body.tally = tally.pack(checkpoint.tally)
+        if checkpoint.partial_delivery is not None:
+            body.partial_delivery.CopyFrom(_delivery(checkpoint.partial_delivery))
         if steps:
             body.steps.extend(step_records(await self._redactor.notes_async(steps), self._limits))
         if dead_letters:
@@ -571,6 +574,8 @@ def add_progress(
     if item.journal:
         end.journal.extend(journal_encoding.inline(item.journal, limits))
     end.caught_errors, end.tally = item.caught_errors, tally.pack(item.tally)
+    if item.partial_delivery is not None:
+        end.partial_delivery.CopyFrom(_delivery(item.partial_delivery))
     if item.held is not None:
         end.held_back.steps.extend(item.held.reasons)
         end.held_back.effects.extend(map(bytes.fromhex, sorted(item.held.effects)))
@@ -579,6 +584,11 @@ def add_progress(
             end.held_back.undelivered.add(step=step, positions=sorted(positions))
     if (answer := _http_answer(item.answer)) is not None:
         end.answer.CopyFrom(answer)
+
+
+def _delivery(report: PartialDelivery) -> c.PartialDelivery:
+    sent = (c.SentChanges(step=step, changes=changes) for step, changes in report.sent.items())
+    return c.PartialDelivery(reserves_keys=report.reserves_keys, sent=sent)
 
 
 def _http_answer(answer: Answer | None) -> c.HttpAnswer | None:

@@ -209,6 +209,10 @@ class ClusterOperations:
         )
         return (await self._apply(command, effect_key)).value
 
+    def receivers(self, step: str) -> Sequence[str]:
+        """Return the names of the `once` steps that get a `diff` step's changes."""
+        return self.baselines[step].receivers if step in self.baselines else ()
+
     async def compare(
         self,
         step: str,

@@ -138,6 +138,9 @@ class Sets:
 
         monkeypatch.setattr("molecule.steps.lists.diff.payload.encode_value", noted)
 
+    def receivers(self, step: str) -> tuple[str, ...]:
+        return ()
+
     async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
         del step, new_set, effect_key
         return self.last

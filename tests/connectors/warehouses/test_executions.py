@@ -6,8 +6,10 @@ import pyarrow as pa
 import pytest
 
 from molecule import sdk
+from molecule.component.triggering import BAD_RECORDS
 from molecule.config import Limits
 from molecule.connectors.support.warehouses import survey
+from molecule.model.document import Document
 from molecule.model.encoding import payload
 from molecule.model.errors import Conflict
 from molecule.model.records import tally
@@ -48,10 +50,12 @@ class Load(loads.Load):
 class Lake(memory.Memory):
     batch_rows = 7
 
-    def load(self, *steps, rows=GOOD, origin="", options=""):
+    def load(self, *steps, rows=GOOD, origin="", options="", **more):
         self["source"].content = pa.table({"n": pa.array(rows, pa.string())})
         text = f"options: {{{options}}}\nsteps: [{', '.join(steps)}]"
-        load = Load(text, {"c": ("memory", "{}")}, limits=Limits(batch_rows=self.batch_rows))
+        load = Load(
+            text, {"c": ("memory", "{}")}, limits=Limits(batch_rows=self.batch_rows), **more
+        )
 
         async def new_client(_):
             return self
@@ -221,3 +225,13 @@ async def test_a_refused_member_of_a_list_is_a_dead_letter_of_its_own(lake):
         list(range(20)),
         {"read": 22, "delivered": 20, "rejected": 2},
     )
+
+
+@pytest.mark.parametrize(("language", "numbers"), [(1, [7]), (2, list(range(20)))])
+async def test_a_file_with_an_unreadable_row_replaces_a_table_in_version_1(lake, language, numbers):
+    await lake.load(READ, write()).outcome()
+    load = lake.load(write("mode: replace", name="all"), language=language)
+    row = Document("0", {"n": "7"}, properties={"trigger": {BAD_RECORDS: 1}})
+    load.input = payload.encode_documents([row])
+    await load.outcome()
+    assert (lake.numbers(), "could not be read" in load.warnings) == (numbers, language == 1)

@@ -6,7 +6,7 @@ from typing import Any
 
 import orjson
 
-from molecule.cluster.rules.data import key_claims, key_sets
+from molecule.cluster.rules.data import key_claims, key_reservations, key_sets
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -58,7 +58,7 @@ def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Chang
     if len(command.entries) % encoding.ENTRY_BYTES:
         return Rejected("invalid", {"field": "entries"})
     if command.stage == "check":
-        return _answer(list(_single_claims(state, command.entries)))
+        return _answer(list(_single_claims(state, execution, command.entries)))
     if command.stage not in ("open", "close"):
         return Rejected("invalid", {"field": "stage"})
     group = key_sets.scope_group(execution.environment, command.scope)
@@ -76,8 +76,11 @@ def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Chang
         state.serial_last += 1
     serial = known[name].serial if name in known else state.serial_last
     own = KeySet(execution.id, _parts(command.parts), serial, clamp_duration(command.window_ms))
+    if state.rules_version >= encoding.KEEP_RULES:
+        own = replace(own, environment=execution.environment)
     key_sets.put(state, group, name, own, changes)
-    older = [_describe(state, one) for one in key_sets.active(state, group) if one.serial < serial]
+    sets = key_reservations.binding_sets(state, execution, group)
+    older = [_describe(state, one) for one in sets if one.serial < serial]
     return _answer({"sets": older, "has_claims": bool(state.claims)})
 
 
@@ -85,7 +88,8 @@ def unchecked_sets(
     state: ClusterState, execution: Execution, command: wire.ClaimKey, key: bytes
 ) -> Outcome | None:
     """Return the parts in which the worker must look for a key before it may claim that key."""
-    sets = key_sets.active(state, key_sets.scope_group(execution.environment, command.scope))
+    group = key_sets.scope_group(execution.environment, command.scope)
+    sets = key_reservations.binding_sets(state, execution, group)
     unchecked = [_describe(state, one, key) for one in sets if one.serial > command.checked_serial]
     return _answer({"sets": unchecked, "key": key.hex()}) if unchecked else None
 
@@ -138,10 +142,12 @@ def _convert(
     return True
 
 
-def _single_claims(state: ClusterState, entries: bytes) -> Iterable[tuple[int, str, str]]:
+def _single_claims(
+    state: ClusterState, execution: Execution, entries: bytes
+) -> Iterable[tuple[int, str, str]]:
     """Yield the index and the holder of each entry whose key another effect has claimed."""
     for index, (key, effect) in enumerate(encoding.decode(entries)):
-        claim = key_claims.active_claim(state, key.hex())
+        claim = key_reservations.binding_claim(state, execution, key.hex())
         if claim is not None and claim.effect != effect:
             yield index, claim.execution, _status(state, claim.execution, claim.until_ms)
 

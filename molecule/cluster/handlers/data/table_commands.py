@@ -8,7 +8,7 @@ import json
 from typing import Final
 
 from molecule.cluster.handlers.data import key_set_commands
-from molecule.cluster.rules.data import key_claims, key_table_changes
+from molecule.cluster.rules.data import key_claims, key_reservations, key_table_changes
 from molecule.cluster.rules.executions import fencing, state_effect_results
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -147,7 +147,8 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
     if not command.key:
         return Rejected("invalid", {"field": "key"})
     name = key_claims.claim_id(execution.environment, command.scope, command.key)
-    effect, current_claim = fingerprint(command.effect_key), key_claims.active_claim(state, name)
+    effect = fingerprint(command.effect_key)
+    current_claim = key_reservations.binding_claim(state, execution, name)
     if current_claim is None and state.key_sets:
         unchecked = key_set_commands.unchecked_sets(state, execution, command, bytes.fromhex(name))
         if unchecked is not None:

@@ -147,6 +147,7 @@ def record_checkpoint(
     step_records.record_sent(execution, command.sent_to)
     step_records.record_caught_errors(execution, command.caught_errors)
     balance_postings.record_tally(execution, command.tally)
+    held_resources.record_delivery(execution, command)
     compensation.record_status(state, execution, command.undo)
     if progress.intents:
         _drop_checkpointed_intents(state, execution, command, changes)
@@ -213,6 +214,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     step_records.record_sent(execution, command.sent_to)
     step_records.record_caught_errors(execution, command.caught_errors)
     balance_postings.record_tally(execution, command.tally)
+    held_resources.record_delivery(execution, command)
     if is_terminal and child_executions.any_unfinished(execution):
         foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})

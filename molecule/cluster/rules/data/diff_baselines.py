@@ -8,7 +8,7 @@ baseline's sets. A set stays in the store while a baseline or a comparison has i
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, TypeVar
 
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import fencing, state_effect_results
@@ -25,12 +25,13 @@ from molecule.cluster.state.execution import (
 )
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.document import DocumentRef
-from molecule.model.encoding.uncertain_baselines import AMEND, MERGE, UncertainBaseline
+from molecule.model.encoding.uncertain_baselines import AMEND, MERGE, RENAMED, UncertainBaseline
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 COMPARED: Final = "compared"
+_Item = TypeVar("_Item")
 
 
 def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes) -> Outcome:
@@ -118,13 +119,16 @@ def _settle(
 ) -> None:
     """Make the submitted set the settled one. The sets of concurrent executions stay unsettled."""
     name, before = comparison.name or step, comparison.before
-    unseen = _without(_get(state, execution, name).sets, [*before.sets, comparison.submitted])
+    current = _get(state, execution, name)
+    sent = _without(current.sent, before.sent)
+    unseen = _without(current.sets, [*before.sets, comparison.submitted])
     baseline = Baseline(
         comparison.submitted,
-        unseen if comparison.has_target else (),
+        unseen if comparison.has_target or sent else (),
         undelivered,
         (comparison.merged or before.settled) if undelivered else None,
         comparison.source,
+        sent if unseen else (),
     )
     _put(state, execution, name, baseline, changes)
 
@@ -139,14 +143,27 @@ def _abandon(
     """Keep the submitted set as unsettled, because any of its changes may have been written."""
     name, before = comparison.name or step, comparison.before
     # The step outputs nothing until it has merged an uncertain baseline.
-    if not comparison.has_target or not (before.is_certain or comparison.merged):
+    if not (comparison.has_target or comparison.sent) or not (
+        before.is_certain or comparison.merged
+    ):
         return
     current = _get(state, execution, name)
-    if comparison.merged and current._replace(unsettled=()) == before._replace(unsettled=()):
+    if (
+        comparison.merged
+        and current._replace(unsettled=before.unsettled, sent=before.sent) == before
+    ):
         # This bounds the number of sets, however many executions fail in a row.
-        current = Baseline(comparison.merged, _without(current.unsettled, before.unsettled))
+        current = Baseline(
+            comparison.merged,
+            _without(current.unsettled, before.unsettled),
+            sent=_without(current.sent, before.sent),
+        )
     if comparison.submitted != current.settled:
         current = current._replace(unsettled=(*current.unsettled, comparison.submitted))
+        if comparison.sent:
+            base = comparison.merged or before.settled
+            sent = f"{comparison.submitted.digest} {base.digest if base else ''} {comparison.sent}"
+            current = current._replace(sent=(*current.sent, sent))
     _put(state, execution, name, current._replace(source=comparison.source), changes)
 
 
@@ -180,7 +197,9 @@ def _orphan(
             matches.append((name, baseline))
         elif baseline.source:
             # A new id asks for all documents again, so only the removals are taken over.
-            matches.append((name, Baseline(None, tuple(baseline.sets), source=baseline.source)))
+            sets = tuple(baseline.sets)
+            sent = tuple(f"{one.digest} {RENAMED}" for one in sets)
+            matches.append((name, Baseline(None, sets, source=baseline.source, sent=sent)))
     return matches[0] if len(matches) == 1 else None
 
 
@@ -199,7 +218,7 @@ def _put(
         state.baselines[key] = baseline
 
 
-def _without(sets: Sequence[StoredSet], seen: Sequence[StoredSet]) -> tuple[StoredSet, ...]:
+def _without(sets: Sequence[_Item], seen: Sequence[_Item]) -> tuple[_Item, ...]:
     """Remove each seen set once. A second copy comes from an execution that ended later."""
     return tuple((Counter(sets) - Counter(seen)).elements())
 
@@ -208,11 +227,18 @@ def _answer(baseline: Baseline) -> str:
     settled, previous = baseline.settled, baseline.previous
     if baseline.is_certain:
         return f"{settled.digest} {settled.size_bytes}" if settled else ""
+    reports = [one.partition(" ") for one in baseline.sent]
+    unsettled = [
+        (one.references[0], sent)
+        for one in dict.fromkeys(baseline.unsettled)
+        for sent in [rest for digest, _, rest in reports if digest == one.digest] or [""]
+    ]
     return UncertainBaseline(
         settled.references[0] if settled else None,
-        [one.references[0] for one in dict.fromkeys(baseline.unsettled)],
+        [reference for reference, _ in unsettled],
         baseline.undelivered,
         previous.references[0] if previous else None,
+        [sent for _, sent in unsettled],
     ).encode()
 
 

@@ -34,6 +34,11 @@ def scope_group(environment: str, scope: str) -> str:
     return "claims:" + fingerprint(f"{environment}\0{scope}").hex()
 
 
+def is_scope_group(group: str) -> bool:
+    """Return whether a group holds claim sets."""
+    return not group.startswith(_READS)
+
+
 def reads_group(origin: str) -> str:
     """Return the group of the read records of an execution and its retries."""
     return _READS + origin

@@ -8,7 +8,13 @@ Invariant: an execution has leftovers only while it or one of its children is a 
 
 from typing import Final
 
-from molecule.cluster.rules.data import diff_baselines, item_queues, key_claims, key_sets
+from molecule.cluster.rules.data import (
+    diff_baselines,
+    item_queues,
+    key_claims,
+    key_reservations,
+    key_sets,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -29,6 +35,16 @@ def has_any(state: ClusterState, execution: Execution) -> bool:
     has_taken = progress is not None and bool(progress.items or progress.claims)
     has_taken = has_taken or execution.id in state.held_key_sets
     return state.rules_version >= RULES and (has_taken or execution.item_key is not None)
+
+
+def record_delivery(execution: Execution, command: wire.RecordCheckpoint | wire.EndAttempt) -> None:
+    """Store what later executions must not repeat if this one does not complete."""
+    if command.HasField("partial_delivery"):
+        progress = ensure_progress(execution)
+        progress.reserves_keys = command.partial_delivery.reserves_keys
+        for one in command.partial_delivery.sent:
+            if (comparison := progress.compared.get(one.step)) is not None:
+                progress.compared[one.step] = comparison._replace(sent=one.changes)
 
 
 def hold_back(
@@ -59,6 +75,8 @@ def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
         key_claims.commit(state, execution, changes)
         item_queues.finish(state, execution.environment, items, execution.state, changes)
         return
+    if progress is not None and progress.reserves_keys:
+        key_reservations.reserve(state, execution, changes)
     leftovers = Leftovers(execution.environment, execution.state, items, tuple(claims), item_key)
     key = KeyName(execution.environment, execution.process, execution.concurrency_key)
     if state.rules_version >= RULES and has_stragglers(state, execution.id, key):

@@ -68,3 +68,5 @@ class KeySet:
     """The expiry time, or 0 for a claim set whose execution has not finished."""
     released: tuple[bytes, ...] = ()
     """The fingerprints of the effects whose entries no longer count."""
+    environment: str = ""
+    """The environment whose workers may read a claim set. Empty before rules version 10."""

@@ -64,6 +64,12 @@ _FIELDS: Final = {
         ("add", "fail", "ignore"),
         default="add",
     ),
+    "if_unreadable": Field.choice(
+        "Whether a replacement should `fail` if a file watch has set aside unreadable rows of its "
+        "file, or `warn` and write the other rows.",
+        ("fail", "warn"),
+        default="fail",
+    ),
 }
 
 

@@ -194,7 +194,8 @@ class CaseReader:
         content: bytes | None,
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
-        is_needed = profile.reloads or any(one.depends_on_order for one in profile.steps.values())
+        rereads = profile.reloads or profile.passes_reserved_rows
+        is_needed = rereads or any(one.depends_on_order for one in profile.steps.values())
         if self._neighbours is None or not is_needed:
             return None, NewerWork()
         if isinstance(item, DeadLetterRow):

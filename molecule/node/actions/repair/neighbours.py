@@ -218,6 +218,8 @@ class Neighbours:
         profile = await self._sources.former_profile(self._owner, view["version"])
         if profile is None or (_is_clean(view) and (profile.is_mirror or not profile.reads)):
             return True
+        if profile.passes_reserved_rows and view["state"] == ExecutionState.COMPLETED:
+            return True
         past = await self._sources.past(view)
         steps = (
             one

@@ -31,7 +31,7 @@ class RecordIds:
     has_others: bool = False
     """Whether the journal shows other people in the input."""
     key_fields: frozenset[str] = frozenset()
-    """The fields that may hold the key, if records can enter without the journal listing them."""
+    """The fields that may hold the key in a nested record, or in one that the journal lacks."""
     lists_removals: bool = False
     """Whether the journal has the keys of the records that `diff` has found missing."""
     change_lists: set[str] = field(default_factory=set)
@@ -51,7 +51,7 @@ def of_other_people(contents: Iterable[bytes], name: str) -> RecordIds:
         heading = entry.heading
         if heading.kind == Kind.KEYS and heading.detail == name:
             ids.is_indexed = True
-            if heading.system != journal.ALL_RECORDS and not heading.marks & Mark.PIECES:
+            if not heading.marks & Mark.PIECES:
                 ids.key_fields |= {name, *(heading.link or {}).values()}
             ids.lists_removals |= bool(heading.marks & Mark.REMOVED)
     return ids

@@ -192,7 +192,8 @@ class Removal:
             return self._take(value)  # Masking only its key would leave the other fields.
         if not has_owner:
             return self.fields(value)
-        return self._mention(value) if self._subject.is_quoted(_json(value)) else value
+        is_nested = self._subject.is_in_fields(value, (self._subject.key_name,))
+        return self._mention(value) if is_nested or self._subject.is_quoted(_json(value)) else value
 
     def fields(self, value: dict[str, Any]) -> dict[str, Any]:
         """Return an object without the person's records. The object itself is never one."""

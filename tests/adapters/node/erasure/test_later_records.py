@@ -73,3 +73,19 @@ async def test_a_second_read_is_reported_because_its_ids_may_differ(site, shop, 
     assert reasons(await site.act(ERASE, **person)) == {("record", "mention")}
     assert (await site.act(ERASE, **person, include=["orders"]))["complete"]
     assert 4 not in await stored_people(site)
+
+
+@pytest.mark.parametrize("field", ["id", "customer"])
+async def test_a_person_inside_another_record_is_reported(site, shop, store, field):
+    key = shop.keys[5].replace("5", "77")
+    spouse = f"{{'{field}': '{key}', 'name': 'Family5x'}}"
+    nest = (
+        f'{{id: nest, type: map, to: {{{field}: id, name: name, spouse: "visits = 9 ? {spouse}"}}}}'
+    )
+    shop.sql("UPDATE people SET visits = 9 WHERE rowid = 2")
+    await store(READ % " WHERE rowid < 5", nest)
+    person = {"key_name": "customer", "key_value": key}
+    report = await site.act(ERASE, **person)
+    assert (report["complete"], reasons(report)) == (False, {("record", "mention")})
+    assert (await site.act(ERASE, **person, include=["orders"]))["complete"]
+    assert await stored_people(site) - {1} == {0, 2, 3}

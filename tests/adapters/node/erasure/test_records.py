@@ -222,9 +222,8 @@ async def test_a_record_that_another_persons_execution_has_read_is_erased(site):
     await erase(site, 7)
 
 
-async def test_an_execution_with_only_one_list_is_not_read_for_other_people(site, monkeypatch):
+async def test_an_execution_with_only_one_list_is_no_gap_for_other_people(site):
     await run(site, READ, WRITE)
-    monkeypatch.setattr(coverage, "SCAN_S", 0)
     assert (await site.act(ERASE, **person(99)))["complete"]
 
 

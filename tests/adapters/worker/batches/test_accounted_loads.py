@@ -145,4 +145,4 @@ async def test_a_bulk_post_delivers_the_rows_that_the_server_has_stored(load):
         run = await load(steps, api=("http", json.dumps({"base_url": url})))
     every = range(1, 41)
     assert outcomes(every, run) == ["delivered" if n in stored else "rejected" for n in every]
-    assert totals(run) == {"read": 40, "delivered": 40, "rejected": 3, "repeated": 3}
+    assert totals(run) == {"read": 40, "delivered": len(stored), "rejected": 3}

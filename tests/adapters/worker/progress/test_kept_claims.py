@@ -45,3 +45,15 @@ async def test_a_load_that_clears_its_table_gets_all_rows_again(shop):
     shop.sql("UPDATE orders SET n = 5 WHERE id = 5")
     await shop.run(clear, READ, DEDUP, KEYED)
     assert shop.rows() == shop.rows("orders")
+
+
+async def test_a_retry_gets_a_reserved_row_although_it_was_corrected(shop):
+    first = KEYED.replace("keep", "other").replace("copies", "rejects")
+    shop.sql("UPDATE orders SET n = -1 WHERE id = 5")
+    failed = await shop.run(READ, DEDUP, first, KEYED, state="FAILED")
+    shop.sql("UPDATE orders SET n = 5 WHERE id = 5")
+    await shop.run(READ, DEDUP, first, KEYED)
+    assert shop.ids("rejects") == shop.ids("orders")
+    await shop.run(READ, DEDUP, first, KEYED, retry_of=failed)
+    assert shop.rows() == shop.rows("orders")
+    assert shop.rows("rejects") == sorted([*shop.rows("orders"), (5, -1)])

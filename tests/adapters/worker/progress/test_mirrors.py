@@ -157,3 +157,16 @@ async def test_an_unreadable_row_of_a_watched_file_is_not_deleted(shop, monkeypa
     assert await changes(shop, DIFF, WRITE) == ["changed 1"]
     await shop.run("{id: all, type: sql.replace, connection: db, table: copies}", state="FAILED")
     assert shop.ids() == [1, 2, 3, 4, 5, 6]
+
+
+@pytest.mark.parametrize("ending", ["FAILED", "COMPLETED"])
+async def test_a_once_insert_continues_after_the_changes_that_it_has_sent(shop, ending):
+    rows = [(key, key) for key in range(1, 30)]
+    odd = "{id: odd, type: filter, if: value.id % 2 = 1}"
+    insert = "{id: add, type: sql.insert, connection: db, table: copies, values: value}"
+    steps = (READ, DIFF, odd, insert if ending == "FAILED" else wrapped(insert))
+    fill(shop, [*rows[:24], (25, -1), *rows[25:]])
+    await shop.run(*steps, state=ending)
+    fill(shop, rows[::-1])
+    assert not (await shop.run(*steps)).result.dead_letters
+    assert shop.rows() == rows[::2]

@@ -121,3 +121,22 @@ def test_joining_under_a_removed_nodes_name_does_not_revive_its_certificate(repl
     remove_and_admit(replica, "second")
     replica.say(forget_node={"node": "w1", "actor": {"kind": "node"}})
     assert [bool(access.certificate_refusal(peer)) for peer in (old, new)] == [True, False]
+
+
+async def test_a_worker_reads_the_key_sets_that_its_execution_needs(replica):
+    first = {"execution": "first", "token": replica.start("first", "n1"), "effect_key": "list"}
+    replica.say(record_read=c.RecordRead(**first, parts=[{"digest": OWN, "size_bytes": 9}]))
+    parts = [{"digest": PART, "size_bytes": 32}]
+    replica.say(claim_key_set=c.ClaimKeySet(**first, stage="open", parts=parts))
+    access = access_to(replica)
+    with pytest.raises(Forbidden):
+        await access.require_document("w1", PART)
+    replica.start("next", "w1")
+    await access.require_document("w1", PART)
+    replica.execution("next").environment = "elsewhere"
+    for digest in (OWN, PART):
+        with pytest.raises(Forbidden):
+            await access.require_document("w1", digest)
+    replica.end("first", first["token"], "FAILED")
+    replica.start("retry", "w1", origin="first")
+    await access.require_document("w1", OWN)

@@ -1,0 +1,149 @@
+"""Keep the changes that `diff` outputs again from repeating a `once` effect.
+
+Invariant: the commit that holds a request's intent also reports its change as in doubt, so the next
+execution learns of it however this one ends.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from molecule.component.document_lists import packed_id
+from molecule.definition.process.model import ChangeReceiver, StepNode
+from molecule.engine.accounting import entries
+from molecule.engine.accounting import failures as failure_accounting
+from molecule.engine.flow import dead_letter_parents, step_outcomes
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.frames import Effects, Stage, walk
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, is_batch
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding import sent_changes
+from molecule.model.encoding.sent_changes import ALL, Changes
+from molecule.model.records.journal import Kind
+
+MAY_REPEAT: Final = "change_may_repeat"
+REVERTED: Final = "change_reverted"
+_MESSAGES: Final = {
+    MAY_REPEAT: "an execution that did not complete may have sent this change already; check the "
+    "target, then use `molecule repair` with --skip {step} if it has, or else with --repeat",
+    REVERTED: "an execution that did not complete has sent a change that the source has since "
+    "taken back; correct the target, then discard this dead letter",
+}
+
+
+def on_compared(run: Run, diff: StepNode, repeats: Mapping[str, Changes]) -> None:
+    """Start with a new output of `diff`, given the changes to leave out by the names of steps."""
+    for path, receiver in run.process.definition.progress.receivers.items():
+        if receiver.diff == diff.path:
+            run.held.sent.pop(path, None)
+            run.held.repeats.pop(path, None)
+            if any(changes := repeats.get(receiver.name, Changes())):
+                run.held.repeats[path] = changes
+                run.warnings[path] = "warning: changes that are not new to this step were left out"
+
+
+def should_send(run: Run, frame: Effects, document: Document) -> bool | Failure:
+    """Return False if the document bypasses the step, or the failure for its dead letter."""
+    path = frame.node.path
+    receiver, changes = _receiver(run, frame), run.held.repeats.get(path)
+    if receiver is None or changes is None:
+        return True
+    own = _changes_of(receiver, frame, [document.id])
+    bits = own.done | own.in_doubt
+    if not (changes.done | changes.in_doubt) & bits:
+        return True
+    bypasses = bool(changes.done & bits) and bits != ALL and receiver.can_skip
+    if bypasses and not changes.in_doubt & bits:
+        return False
+    code = REVERTED if bypasses else MAY_REPEAT
+    return Failure(ErrorClass.TRANSIENT_UNKNOWN, code, _MESSAGES[code].format(step=path), path)
+
+
+def set_aside(run: Run, frame: Effects, document: Document, failure: Failure) -> list[Document]:
+    """Make a dead letter, whatever `on_error` is. A reverted change still reaches later writes."""
+    failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
+    letter = dead_letter_parents.attach(run, frame.sequence, document)
+    run.dead_letter(letter, failure, stood_at=frame.node.path, counts=False)
+    if failure.code == REVERTED:
+        return [document]
+    step_outcomes.mark_lost(frame.sequence, document)
+    return []
+
+
+def on_batch_started(run: Run, frame: Effects, items: Sequence[Document]) -> None:
+    """Look up the changes of a batch, which cannot be read while its intent is committed."""
+    if (receiver := _receiver(run, frame)) is not None:
+
+        def work() -> None:
+            own = _changes_of(receiver, frame, run.lists.ids(items))
+            frame.batch_changes = own.done | own.in_doubt
+
+        entries.defer(run, items, work)
+
+
+def on_sent(
+    run: Run,
+    frame: Effects,
+    items: Sequence[Document],
+    refused: Collection[int] = (),
+    *,
+    is_certain: bool = True,
+) -> None:
+    """Record that the step has sent these documents, without those at the indexes in `refused`."""
+    if (receiver := _receiver(run, frame)) is None:
+        return
+
+    def work() -> None:
+        ids = (name for at, name in enumerate(run.lists.ids(items)) if at not in refused)
+        new, old = _changes_of(receiver, frame, ids), run.held.sent.get(frame.node.path, Changes())
+        if not is_certain:
+            new = Changes(0, new.done | new.in_doubt)
+        run.held.sent[frame.node.path] = Changes(old.done | new.done, old.in_doubt | new.in_doubt)
+
+    entries.defer(run, items, work)
+
+
+def report(run: Run) -> dict[str, str]:
+    """Return, for each `diff` step, the encoded changes that its `once` steps have sent."""
+    receivers = run.process.definition.progress.receivers
+    sent = dict(run.held.sent)
+    for path, bits in _in_flight(run) if receivers else ():
+        done, in_doubt = sent.get(path, Changes())
+        sent[path] = Changes(done, in_doubt | (bits & ~done))
+    by_diff: dict[str, dict[str, Changes]] = {}
+    for path, receiver in receivers.items():
+        by_diff.setdefault(receiver.diff, {})[receiver.name] = sent.get(path, Changes())
+    return {diff: sent_changes.encode(steps) for diff, steps in by_diff.items()}
+
+
+def _in_flight(run: Run) -> Iterator[tuple[str, int]]:
+    for frame in (sequence.inner for root in run.roots for sequence in walk(root)):
+        if not isinstance(frame, Effects) or (receiver := _receiver(run, frame)) is None:
+            continue
+        names: list[str] = list(frame.intended)
+        is_open = frame.stage not in (Stage.IDLE, Stage.BACKING_OFF) or frame.key in run.open
+        if frame.request is not None and is_open:
+            document = frame.sequence.documents[frame.next]
+            if is_batch(document):
+                yield frame.node.path, frame.batch_changes or ALL
+            else:
+                names.append(document.id)
+        if names:
+            own = _changes_of(receiver, frame, names)
+            yield frame.node.path, own.done | own.in_doubt
+
+
+def _receiver(run: Run, frame: Effects) -> ChangeReceiver | None:
+    receivers = run.process.definition.progress.receivers
+    return receivers.get(frame.node.path) if run.facts.reports_deliveries else None
+
+
+def _changes_of(receiver: ChangeReceiver, frame: Effects, names: Iterable[str]) -> Changes:
+    """Return the changes that these documents are. Those of which one is a piece are in doubt."""
+    marker, whole, pieces = f"{packed_id('', receiver.diff)}.", list[int](), list[int]()
+    for name in names:
+        position, is_piece, _ = name.partition(marker)[2].partition(".")
+        if receiver.is_combined or frame.joint is not None or not position.isdecimal():
+            return Changes(0, ALL)
+        (pieces if is_piece or receiver.is_looped else whole).append(int(position))
+    return Changes(sent_changes.bits_of(whole), sent_changes.bits_of(pieces))
