@@ -150,7 +150,7 @@ class WorkingNode:
             await node.commit_command(end_attempt=lost)
         else:
             assert execution.state != "ASSIGNED", "the attempt has not ended"
-        if execution.state == "IN_DOUBT":
+        if execution.state == "IN_DOUBT" and self.was_performed:
             await self._resolve(execution.id)
         if execution.state == "WAITING":
             node.at_ms = max(node.at_ms, execution.wait_until_ms)

@@ -54,6 +54,14 @@ def test_seeds_agree(kind, first, count):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", [129, 248, 325, 340])
+def test_rare_histories_hold(seed):
+    """These reach a changed source, a failing prediction, and erasures after a failure."""
+    describe = failure_of("histories", seed)
+    assert not describe, describe()
+
+
+@pytest.mark.slow
 def test_a_row_that_is_lost_in_a_batch_is_found_and_shrunk(monkeypatch):
     process_rows = Map.process_rows
 

@@ -247,6 +247,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         applies=lambda step: _text(step, "mode") == "replace",
     ),
     Default(
+        owner="step",
+        types=("dedup", "diff"),
+        path="protect",
+        version_1="declared",
+        version_2="all",
+        release_0_5="declared",
+        effect="With `all`, no `once` step gets a row again after a failed execution, even if it "
+        "is a `POST` without `effect: once`.",
+    ),
+    Default(
         owner="trigger",
         types=("*.watch",),
         path="if_duplicate",

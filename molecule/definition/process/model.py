@@ -139,6 +139,7 @@ class StepNode:
     """True if `on_error` follows from a schema, so that other errors still fail the step."""
     effect: Effect = Effect.PURE
     """The effective class, after applying the `effect` override and `target_honours_key`."""
+    has_default_effect: bool = field(default=False, kw_only=True)
     effect_key: Expression | None = None
     verify: Verify | None = None
     intents_per_commit: int | None = field(default=None, kw_only=True)

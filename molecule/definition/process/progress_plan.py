@@ -29,9 +29,8 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
     """Return the plan for the steps of a process."""
     every = list(step_roles.nested(steps))
     receivers = dict(_receivers(steps, every))
-    final_steps = {
-        one.path: _final_steps(steps, every, one) for one in every if one.type == "dedup"
-    }
+    dedups = {one.path: one for one in every if one.type == "dedup"}
+    final_steps = {path: _final_steps(steps, every, one) for path, one in dedups.items()}
     return ProgressPlan(
         dict(_baselines(steps, every, trigger, receivers)),
         tuple(step for step in every if step.type == "diff" or step_roles.replaces_rows(step)),
@@ -41,15 +40,19 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
             write.path
             for dedup, final in final_steps.items()
             for write in step_roles.after(steps, dedup)
-            if write.path not in final and _must_not_repeat(every, write)
+            if write.path not in final and _must_not_repeat(every, dedups[dedup], write)
             if write.effect is Effect.ONCE or not _may_be_emptied(steps, dedup, write)
         ),
         receivers,
     )
 
 
-def _must_not_repeat(every: list[StepNode], write: StepNode) -> bool:
+def _must_not_repeat(every: list[StepNode], tracker: StepNode, write: StepNode) -> bool:
     """Return whether a write outlasts a failure, and another execution would apply it again."""
+    is_declared = write.writes.kind is WriteKind.APPEND or not write.has_default_effect
+    # A request that is `once` only by default may be a lookup or an upsert.
+    if write.effect is Effect.ONCE and not is_declared and tracker.config.text("protect") != "all":
+        return False
     is_keyed = rereads.relies_on_keys(write) and rereads.is_deduplicated(write)
     is_added = (is_keyed or write.appends_list) and write.effect_key is None
     if not (step_roles.delivers(write) and (write.effect is Effect.ONCE or is_added)):
@@ -70,7 +73,7 @@ def _receivers(
     for diff in (step for step in every if step.type == "diff"):
         later = list(step_roles.after(steps, diff.path))
         for step in later:
-            if step.effect is not Effect.ONCE or not _must_not_repeat(every, step):
+            if step.effect is not Effect.ONCE or not _must_not_repeat(every, diff, step):
                 continue
             around = _around(every, step)
             if any(one.spec.per == "block:each" and one.component.spread for one in around):

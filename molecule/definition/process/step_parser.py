@@ -279,6 +279,7 @@ class StepParser:
             connections=connections,
             when=self._expression(node, where, "when"),
             retry=retry,
+            has_default_effect="effect" not in fields.node.items,
             has_default_timeout="timeout" not in fields.node.items,
             timeout_ms=self._timeout(fields, spec, is_operation=is_operation),
             on_error=fields.on_error(scope.on_error_of(instance)),

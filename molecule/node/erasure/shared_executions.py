@@ -10,7 +10,7 @@ import orjson
 
 from molecule.cluster.handlers.data import erasure_commands
 from molecule.cluster.rules.data import retention
-from molecule.cluster.rules.executions import dead_letter_resolution
+from molecule.cluster.rules.executions import dead_letter_resolution, repairs
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
@@ -164,7 +164,8 @@ class SharedExecutions:
             obstacle = Obstacle.HOLDS_KEY
         if not obstacle and RESUME_SLOT in rewrite.slots and not rewrite.is_all_own:
             later = (one for one in family.members.values() if one.replaces(member))
-            obstacle = None if any(later) else Obstacle.RESUMABLE
+            is_closed = repairs.is_closed(self._sources.state(), member.id)
+            obstacle = None if is_closed or any(later) else Obstacle.RESUMABLE
         removals = rewrite.removals
         records = {slot: each.records for slot, each in removals.items() if each.records}
         return Finding(

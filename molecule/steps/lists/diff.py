@@ -55,6 +55,12 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
                 "document's whole value.",
                 required=False,
             ),
+            "protect": Field.choice(
+                "Which `once` steps do not get a row again after a failed execution: `all`, or "
+                "only those `declared` with `effect: once` or as appending.",
+                ("all", "declared"),
+                default="all",
+            ),
         },
         per="list",
         effect=None,

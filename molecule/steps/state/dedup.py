@@ -38,6 +38,12 @@ from molecule.model.errors import StepError
                 ("duplicate", "fail"),
                 default="duplicate",
             ).formerly("under_way"),
+            "protect": Field.choice(
+                "Which `once` steps do not get a row again after a failed execution: `all`, or "
+                "only those `declared` with `effect: once` or as appending.",
+                ("all", "declared"),
+                default="all",
+            ),
         },
         effect=None,
         inside="cluster",

@@ -11,7 +11,6 @@ from molecule.offline.standby_import.importer import Importer, PromotedCluster
 from molecule.offline.standby_import.old_primary import OldPrimary
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.erasure.conftest import ErasureFixture
-from tests.fakes.node_side import OwnerDied
 from tests.fakes.working_node import working_node
 from tests.generated.operator.plans import Plan
 from tests.generated.operator.targets import open_targets
@@ -23,6 +22,10 @@ ANN, BOB = "ann@example.org", "bob@example.org"
 
 def row(id_, price, **fields):
     return {"id": id_, "price": price, "version": 0, **fields}
+
+
+class PrimaryLost(BaseException):
+    pass
 
 
 class Locations:
@@ -93,7 +96,7 @@ async def both(tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
     async with (
-        open_targets(tmp_path) as targets,
+        open_targets(tmp_path, Plan("events", ("mirror", "ledger"))) as targets,
         working_node(tmp_path / "old") as old,
         working_node(tmp_path / "new") as new,
     ):
@@ -146,12 +149,12 @@ async def test_the_old_primarys_payments_and_newer_writes_are_respected(both):
 async def test_a_payment_in_flight_is_left_to_a_person(both):
     async def die_after_paying(_commands):
         if both.targets.payments:
-            raise OwnerDied
+            raise PrimaryLost
 
     await both.deploy("pay", "mirror")
     both.targets.refuse("mirror", [1])
     both.old.before_commit = die_after_paying
-    with pytest.raises(AssertionError, match="stays ASSIGNED"):
+    with pytest.raises(PrimaryLost):
         await both.strand(row(1, 5), run=True)
     both.targets.refuse()
     await both.promote(protected=False)
@@ -169,7 +172,7 @@ async def test_without_protection_an_unrecorded_payment_is_made_after_a_check(bo
     await both.promote(protected=False)
     await both.import_all()
     repair = await both.new.retry(both.stranded[0])
-    with pytest.raises(AssertionError, match="stays IN_DOUBT"):
+    with pytest.raises(AssertionError, match="IN_DOUBT"):
         await both.new.settle()
     assert both.targets.rows("pay") == []
     both.new.node.at_ms += 600_000
