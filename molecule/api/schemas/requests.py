@@ -422,6 +422,9 @@ class RedriveBody(Body):
         False, description=("If true, allow `once` effects to run a second time for this document.")
     )
     overwrite: Overwrite = None
+    skip: list[Text] | None = Field(
+        None, max_length=100, description="Paths of the writes to leave out as done or outdated."
+    )
     reason: str = ""
     show: bool | None = Field(None, description=_SHOW_DOCUMENTS)
     plan: bool = Field(

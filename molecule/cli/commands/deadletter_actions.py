@@ -102,6 +102,9 @@ def redrive(
         bool, Parameter(help="Allow `once` effects, which normally never repeat, to happen again.")
     ] = False,
     overwrite: Overwrite = False,
+    skip: Annotated[
+        tuple[str, ...], Parameter(help="Leave out this write, because it is done or outdated.")
+    ] = (),
     reason: Annotated[
         str, Parameter(help="Reason for the redrive, stored with the dead letter.")
     ] = "",
@@ -117,6 +120,8 @@ def redrive(
     if from_:
         body["from"] = from_
     body |= consent(repeat=repeat, overwrite=overwrite)
+    if skip:
+        body["skip"] = list(skip)
     if document is not None or file is not None:
         if not dead_letter:
             raise Failure(

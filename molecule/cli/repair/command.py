@@ -69,9 +69,9 @@ def repair(
     """
     options = decisions.options() | non_empty(version=version)
     if corrections is not None:
-        if which.filter() or decisions.skip or decisions.dismiss or how.rate or not how.wait:
+        if which.filter() or decisions.dismiss or how.rate or not how.wait:
             raise Failure(
-                "--corrections takes no filters, --skip, --dismiss, --rate or --no-wait",
+                "--corrections takes no filters, --dismiss, --rate or --no-wait",
                 hint="the file selects the rows, and they run one after another",
                 code=ExitCode.WRONG_USAGE,
             )

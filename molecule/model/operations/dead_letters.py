@@ -15,6 +15,7 @@ RedriveArguments = TypedDict(
         "version": str | None,
         "repeat": bool,
         "overwrite": bool,
+        "skip": list[str] | None,
         "reason": str,
         "plan": bool,
         "show": bool,

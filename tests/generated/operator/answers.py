@@ -2,7 +2,7 @@
 
 import re
 
-from molecule.model.errors import NotFound
+from molecule.model.errors import Conflict, NotFound
 from tests.generated.operator.plans import INCREMENTAL
 from tests.generated.operator.targets import expected
 
@@ -47,7 +47,7 @@ class Person:
             self._complete_by_hand("pay")
             await self._repair(name, skip=[self.plan.path("pay")])
         elif source == "watched changes" and self.plan.batch_rows == 2 and "--skip" in advice:
-            await self._finish_long_file(name, advice)
+            await self._repair(name, skip=self._finish_long_file(advice))
         elif "were erased from the input" in advice:
             added = {"pay", "ledger"}.intersection(self.plan.writes)
             self._complete_by_hand(*added)
@@ -67,11 +67,10 @@ class Person:
         else:
             raise AssertionError(f"no way out for {name}: {advice}")
 
-    async def _finish_long_file(self, name, advice):
+    def _finish_long_file(self, advice):
         """Set the keyed targets by hand, because the rows of long files are not compared."""
         self._complete_by_hand(*{"mirror", "lines", "children"}.intersection(self.plan.writes))
-        steps = re.search(r"may overwrite: ([^.;]+)", advice)[1].split(", ")
-        await self._repair(name, skip=steps)
+        return re.search(r"may overwrite: ([^.;]+)", advice)[1].split(", ")
 
     def _complete_by_hand(self, *names):
         self.by_hand.update(names)
@@ -93,7 +92,14 @@ class Person:
             await self.node.act("discard", name, reason="exported again")
             return
         file = (await self.node.read("deadletter", name))["error"].partition(":")[0]
-        await self.node.act("redrive", name, document=self.source.garbled[file])
+        row, skipped = self.source.garbled[file], self._skipped
+        try:
+            await self.node.act("redrive", name, document=row, skip=skipped)
+        except Conflict as question:
+            if self.plan.batch_rows != 2 or "may overwrite" not in question.message:
+                raise
+            skipped = [*skipped, *self._finish_long_file(question.message)]
+            await self.node.act("redrive", name, document=row, skip=skipped)
 
     async def _send_current_row(self, name):
         is_letter = "." in name
