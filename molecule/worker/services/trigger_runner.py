@@ -521,7 +521,9 @@ class TriggerRunner(TriggerContext):
         if bad.fields:
             properties["fields"] = bad.fields
         if bad.facts is not None:
-            properties |= {TRIGGER_PROPERTY: bad.facts, "group": group}
+            properties[TRIGGER_PROPERTY] = bad.facts
+            if "line" in bad.facts:  # A redrive must tell this line's file from later ones.
+                properties["group"] = group
         document = Document(bad.id, bad.content, properties=properties)
         content, bytes_max = payload.encode_documents([document]), self._limits.document_bytes_max
         if len(content) > bytes_max and isinstance(bad.content, bytes):

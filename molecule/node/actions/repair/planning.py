@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
 from molecule.model.naming import part_ids
@@ -157,6 +158,10 @@ class Planning:
 
     async def _decide(self, subject: Subject, request: RepairRequest) -> tuple[Subject, Plan]:
         case, whole = subject.case, None
+        if request.skipped and self.sources.state().rules_version < repairs.RULES:
+            raise Conflict(
+                "skip needs the upgrade to be finalized: run `molecule upgrade finalize`"
+            )
         for path in request.skipped:
             if path not in case.profile.steps or not case.profile.steps[path].can_skip:
                 names = ", ".join(one.path for one in case.profile.steps.values() if one.can_skip)

@@ -1,12 +1,13 @@
 """Read the facts about single executions and versions that repairs need."""
 
 from collections.abc import AsyncGenerator, Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Final
 
 from pydantic import TypeAdapter
 
+from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, is_refusal
 from molecule.model.effect import ErrorClass
@@ -152,7 +153,12 @@ class RepairSources:
             if len(self._profiles) >= _PROFILES_MAX:
                 del self._profiles[next(iter(self._profiles))]
             self._profiles[key] = _adapters()[0].validate_json(reply.description)
-        return self._profiles[key]
+        profile = self._profiles[key]
+        if self.state().rules_version >= repairs.RULES:
+            return profile
+        # Earlier rules drop the list of writes to leave out, and so would send them.
+        steps = {path: replace(one, can_skip=False) for path, one in profile.steps.items()}
+        return replace(profile, steps=steps)
 
     async def former_profile(self, owner: Owner, version: str) -> RepairProfile | None:
         """Return the profile of a version, or None if it is gone or no longer opens."""

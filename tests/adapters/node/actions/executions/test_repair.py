@@ -241,3 +241,13 @@ async def test_a_file_that_is_put_back_closes_its_failure():
         await player.source.deliver()
         assert player.targets.rows("ledger") == [(1, 5, 0)]
         assert (await player.node.read("execution", failed))["repaired"]
+
+
+async def test_no_payment_is_repeated_before_the_upgrade_is_finalized():
+    async with player_of(Plan("batches", ("pay",), "fail_document")) as player:
+        player.node.node.state.rules_version = 9
+        failed = await fail(player, "pay", (0, 4), (1, 5))
+        with pytest.raises(Conflict, match="must not happen twice"):
+            await player.node.retry(failed)
+        await player.node.bulk("redrive")
+        assert player.targets.rows("pay") == [(0, 4, 0), (1, 5, 1)]
