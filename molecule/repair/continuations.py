@@ -75,7 +75,9 @@ def _plan(  # noqa: PLR0917
     owed: list[StepProfile],
     objections: list[Objection],
 ) -> Plan:
-    order = ordering.check(case, request, [one for one in owed if one.path not in request.skipped])
+    owed = [one for one in owed if one.path not in request.skipped]
+    order = ordering.check(case, request, owed)
+    objections += ordering.later_reruns(case, owed)
     objections += ordering.later_loads(case, request)
     left_out = {entry.partition(" ")[0] for entry in case.skipped}
     if moved := tuple(sorted(left_out - case.profile.steps.keys())):
@@ -141,8 +143,6 @@ def _repeats(case: Case, letter: DeadLetter, owed: list[StepProfile]) -> Iterato
             "would be repeated"
         )
         yield Objection(Risk.REPEAT, reason, again, "start after them (--from)")
-    if case.has_purged_rerun and (single := tuple(one.path for one in owed if _is_single(one))):
-        yield Objection(Risk.REPEAT, "a later run of its input may have performed", single)
     comes_again = case.is_load and former.saves_progress and not case.has_completed
     adding = tuple(one.path for one in owed if one.kind and (_is_single(one) or one.relies_on_keys))
     if comes_again and adding and not case.past.reserves_keys:

@@ -140,7 +140,7 @@ class Case:
     """The later attempt that has got the same documents."""
     is_closed: bool = False
     """Whether the execution's failure is recorded as repaired or dismissed."""
-    has_purged_rerun: bool = False
+    has_unclear_rerun: bool = False
     """Whether the input has run again since the dead letter, with an unknown result."""
     position: SavedPosition = SavedPosition("it has no saved position")  # noqa: RUF009
     input_problem: str = ""

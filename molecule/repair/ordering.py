@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate
 from typing import NamedTuple
 
+from molecule.model.effect import Effect
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile, StepProfile
 from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects
@@ -56,7 +57,7 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> Or
 def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:
     """Object to adding rows that a later load of the same source may already have added."""
     profile, newer = case.profile, case.newer
-    if not (profile.reloads and case.is_load):
+    if not (profile.reloads and case.is_load) or (profile.saves_progress and case.has_completed):
         return
     # An operator who asks for the stored rows, or for a named source, knows that they are missing.
     is_rereading = Way.RERUN in request.ways
@@ -70,6 +71,14 @@ def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:
             "resume` or `deadletter redrive`"
         )
         yield Objection(Risk.REPEAT, reason, profile.reloads, advice)
+
+
+def later_reruns(case: Case, owed: Iterable[StepProfile]) -> Iterator[Objection]:
+    """Object to sending a document that a rerun of its whole input may also have got."""
+    single = tuple(one.path for one in owed if one.effect is Effect.ONCE or one.appends_list)
+    if case.has_unclear_rerun and single:
+        advice = "if it has, use `molecule repair --dismiss`"
+        yield Objection(Risk.REPEAT, "a later run of its input may have performed", single, advice)
 
 
 def busy(execution: str) -> Objection:

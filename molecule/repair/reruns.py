@@ -7,6 +7,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import StepProfile
 from molecule.repair import ordering
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
+from molecule.repair.past_effects import PastEffects
 
 
 def rerun(case: Case, request: RepairRequest) -> Plan:
@@ -26,6 +27,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         skipped += case.skipped
         objections += _with_same_keys(case, steps)
     objections += ordering.later_loads(case, request)
+    objections += ordering.later_reruns(case, steps)
     objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
     order = ordering.check(case, request, [] if is_current else steps)
@@ -51,6 +53,16 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
 def covers_parts(case: Case) -> bool:
     """Return whether a rerun of the whole input meets the documents of the dead letters again."""
     return not (case.has_completed and case.profile.saves_progress) and not _consumers(case)
+
+
+def has_passed_whole_input(case: Case, rerun_past: PastEffects) -> bool:
+    """Return whether `dedup` has let a rerun process every document of its input again."""
+    filters = [one for one in case.profile.steps.values() if one.saves_progress]
+    return (
+        bool(filters)
+        and not case.profile.reads
+        and all(rerun_past.passed[one.path] == rerun_past.received[one.path] > 0 for one in filters)
+    )
 
 
 def _consumers(case: Case) -> tuple[str, ...]:

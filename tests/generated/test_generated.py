@@ -54,9 +54,8 @@ def test_seeds_agree(kind, first, count):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [129, 248, 325, 340, 418])
+@pytest.mark.parametrize("seed", [129, 248, 325, 340, 418, 532, 579, 603])
 def test_rare_histories_hold(seed):
-    """These reach a changed source, a failing prediction, late erasures and an outdated line."""
     describe = failure_of("histories", seed)
     assert not describe, describe()
 

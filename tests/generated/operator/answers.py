@@ -93,13 +93,15 @@ class Person:
             return
         file = (await self.node.read("deadletter", name))["error"].partition(":")[0]
         row, skipped = self.source.garbled[file], self._skipped
+        # The line is a whole order, so its deletion removes no other line's rows.
+        fields = {"document": row, "repeat": "lines" in self.plan.writes}
         try:
-            await self.node.act("redrive", name, document=row, skip=skipped)
+            await self.node.act("redrive", name, skip=skipped, **fields)
         except Conflict as question:
             if self.plan.batch_rows != 2 or "may overwrite" not in question.message:
                 raise
             skipped = [*skipped, *self._finish_long_file(question.message)]
-            await self.node.act("redrive", name, document=row, skip=skipped)
+            await self.node.act("redrive", name, skip=skipped, **fields)
 
     async def _send_current_row(self, name):
         is_letter = "." in name

@@ -44,12 +44,15 @@ class ArchiveChecks:
         again = known & new if plan.source != "full" else ()
         assert not again, f"versions {again} came again"
         if not refused and view["state"] == "COMPLETED":
-            await self.check_complete()
+            await self.check_complete("open", "redriven")
             self._behind_position = self._wanted() & self._settled
 
-    async def check_complete(self):
+    async def check_complete(self, *excused):
+        """Check for missing versions, other than dead letters in the `excused` states."""
         missing = self._wanted() - self._settled
-        for letter in (await self._node.read("deadletters", state="open"))["items"]:
+        for letter in (await self._node.read("deadletters"))["items"]:
+            if letter["state"] not in excused:
+                continue
             shown = await self._node.read("deadletter", letter["id"])
             missing -= {one["value"].get("version") for one in shown["documents"]}
         assert not missing, f"versions {missing} are lost"

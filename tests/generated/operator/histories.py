@@ -183,6 +183,9 @@ class Player:
             await self._check_traces(is_repaired=True)
         for id_ in self._erased:
             report = await self._erase(id_)
+            if any(one["reason"] == "prevents_repeat" for one in report["kept"]):
+                await self.source.deliver()
+                report = await self._erase(id_)
             if any(one["reason"] == "inseparable" for one in report["kept"]):
                 report = await self._erase(id_, include=["job"])
             assert report["complete"], f"the erasure is incomplete: {report['kept']}"

@@ -127,7 +127,8 @@ class CaseReader:
             case,
             letter=letter,
             taken_over_by=taken_over_by,
-            has_purged_rerun=bool(record and is_purged and record.rerun_index > row.log_index),
+            has_unclear_rerun=bool(record and is_purged and record.rerun_index > row.log_index)
+            or await self._may_have_met_again(case, family),
             is_alone=max(counts, default=0) == 1 == view["dead_letters"]
             and case.past.is_complete
             and not letter.is_unreadable,
@@ -161,7 +162,11 @@ class CaseReader:
             past=past,
         )
         if case.is_part:
-            return replace(case, taken_over_by=await self._rerun_after(case, family))
+            return replace(
+                case,
+                taken_over_by=await self._rerun_after(case, family),
+                has_unclear_rerun=await self._may_have_met_again(case, family),
+            )
         return case
 
     async def _rerun_after(self, case: Case, family: Family) -> str | None:
@@ -173,7 +178,20 @@ class CaseReader:
                 replace(case, has_completed=has_completed)
             ):
                 return name
+            if reruns.has_passed_whole_input(case, (await self._past(name))[1]):
+                return name
         return None
+
+    async def _may_have_met_again(self, case: Case, family: Family) -> bool:
+        """Return whether a later rerun may have sent, or may still send, the case's documents."""
+        for name in family.reruns_after(case.execution):
+            view, past = await self._past(name)
+            if view is None or view["state"] != ExecutionState.COMPLETED or view["dead_letters"]:
+                return True
+            steps = case.profile.steps.values()
+            if past.once or any(one.appends_list and past.received[one.path] for one in steps):
+                return True
+        return False
 
     async def _any_completed(self, names: list[str]) -> bool:
         views = [(await self._past(name))[0] for name in names]

@@ -201,7 +201,10 @@ class Tracer:
         if omitted := journey.events[_EVENTS_MAX:]:
             view["notes"].append(f"{len(omitted):,} later events are not shown or followed.")
             ends.append("unknown" if any(event.link for event in omitted) else "delivered")
-        own: RecordOutcome = journey.outcome({journey.execution: execution["state"]}).value
+        # `max_failed` is checked at the end, when every other record has finished.
+        ran_to_end = execution["error_code"] == "max_failed"
+        state = ExecutionState.COMPLETED if ran_to_end else execution["state"]
+        own: RecordOutcome = journey.outcome({journey.execution: state}).value
         if own in ("waiting", "failed"):
             view["events"].append(state_event(execution))
         if own == "failed" and await self._was_interrupted(execution):

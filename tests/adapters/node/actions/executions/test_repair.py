@@ -251,3 +251,15 @@ async def test_no_payment_is_repeated_before_the_upgrade_is_finalized():
             await player.node.retry(failed)
         await player.node.bulk("redrive")
         assert player.targets.rows("pay") == [(0, 4, 0), (1, 5, 1)]
+
+
+@pytest.mark.parametrize("source", ["deduplicated batches", "dedup"])
+async def test_a_dead_letter_behind_dedup_is_not_paid_again_after_a_retry(source):
+    async with player_of(Plan(source, ("pay",), "dead_letter")) as player:
+        player.targets.refuse("pay", range(10))
+        await player.change([(0, 4), (1, 5)])
+        player.targets.refuse()
+        await player.node.retry(player.node.started[-1].execution)
+        await player.node.bulk("redrive")
+        await player.repair_all()
+        assert player.targets.rows("pay") == player.changes
