@@ -14,6 +14,12 @@ class Person:
         self.by_hand = set()
         """The targets that the person has completed without the product."""
 
+    @property
+    def _has_unknown_keys(self):
+        """The keys of a long file cannot be predicted, nor the parent of a redriven line."""
+        is_long = self.plan.source == "watched changes" and self.plan.batch_rows == 2
+        return is_long or any(one.begins_at == "lines" for one in self.node.started)
+
     async def repair_everything(self):
         """Repair until nothing is open, and return whether the planner had to ask."""
         has_asked = False
@@ -46,8 +52,8 @@ class Person:
         elif source == "file" and "--skip" in advice:
             self._complete_by_hand("pay")
             await self._repair(name, skip=[self.plan.path("pay")])
-        elif source == "watched changes" and self.plan.batch_rows == 2 and "--skip" in advice:
-            await self._repair(name, skip=self._finish_long_file(advice))
+        elif self._has_unknown_keys and "may overwrite:" in advice:
+            await self._repair(name, skip=self._set_keyed_targets(advice))
         elif "were erased from the input" in advice:
             added = {"pay", "ledger"}.intersection(self.plan.writes)
             self._complete_by_hand(*added)
@@ -67,8 +73,8 @@ class Person:
         else:
             raise AssertionError(f"no way out for {name}: {advice}")
 
-    def _finish_long_file(self, advice):
-        """Set the keyed targets by hand, because the rows of long files are not compared."""
+    def _set_keyed_targets(self, advice):
+        """Set the keyed targets by hand, and return the steps to leave out."""
         self._complete_by_hand(*{"mirror", "lines", "children"}.intersection(self.plan.writes))
         return re.search(r"may overwrite: ([^.;]+)", advice)[1].split(", ")
 
@@ -98,9 +104,9 @@ class Person:
         try:
             await self.node.act("redrive", name, skip=skipped, **fields)
         except Conflict as question:
-            if self.plan.batch_rows != 2 or "may overwrite" not in question.message:
+            if not self._has_unknown_keys or "may overwrite" not in question.message:
                 raise
-            skipped = [*skipped, *self._finish_long_file(question.message)]
+            skipped = [*skipped, *self._set_keyed_targets(question.message)]
             await self.node.act("redrive", name, skip=skipped, **fields)
 
     async def _send_current_row(self, name):
