@@ -69,6 +69,8 @@ class WorkingNode:
         """Answers, by its key, whether an effect in doubt has reached its target."""
         self.started = []
         """The orders of all attempts."""
+        self.checkpointed = set()
+        """The executions that have committed a checkpoint."""
 
     async def apply(self, files):
         await Site(self.node).apply_files(files)
@@ -119,6 +121,7 @@ class WorkingNode:
         handle = getattr(self._handler, "commit_commands" if kind == "word" else kind)
         answer = await handle(getattr(message, kind))
         answer.done = True
+        self.checkpointed.update(one.record_checkpoint.execution for one in message.word.commands)
         return answer
 
     async def close(self):

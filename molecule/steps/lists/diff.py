@@ -56,9 +56,9 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
                 required=False,
             ),
             "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution: `all`, or "
-                "only those `declared` with `effect: once` or as appending.",
-                ("all", "declared"),
+                "Which `once` steps do not get a row again after a failed execution: `all`, "
+                "only those `declared` with `effect: once` or as appending, or `none`.",
+                ("all", "declared", "none"),
                 default="all",
             ),
         },

@@ -39,9 +39,9 @@ from molecule.model.errors import StepError
                 default="duplicate",
             ).formerly("under_way"),
             "protect": Field.choice(
-                "Which `once` steps do not get a row again after a failed execution: `all`, or "
-                "only those `declared` with `effect: once` or as appending.",
-                ("all", "declared"),
+                "Which `once` steps do not get a row again after a failed execution: `all`, "
+                "only those `declared` with `effect: once` or as appending, or `none`.",
+                ("all", "declared", "none"),
                 default="all",
             ),
         },

@@ -52,13 +52,14 @@ class Person:
         elif source == "file" and "--skip" in advice:
             self._complete_by_hand("pay")
             await self._repair(name, skip=[self.plan.path("pay")])
-        elif self._has_unknown_keys and "may overwrite:" in advice:
-            await self._repair(name, skip=self._set_keyed_targets(advice))
         elif "were erased from the input" in advice:
             added = {"pay", "ledger"}.intersection(self.plan.writes)
             self._complete_by_hand(*added)
             self._skipped = list(map(self.plan.path, added))
-            await self._repair(name, repeat=True)
+            outdated = self._set_keyed_targets(advice) if "may overwrite:" in advice else ()
+            await self._repair(name, skip=outdated, repeat=True)
+        elif self._has_unknown_keys and "may overwrite:" in advice:
+            await self._repair(name, skip=self._set_keyed_targets(advice))
         elif "for its whole list: clear." in advice:  # Each document is a whole order.
             await self._repair(name, overwrite=True)
         else:

@@ -22,10 +22,13 @@ async def check_trace(plan, node, targets, id_, *, is_repaired):
     """Check that a trace claims no delivery that is missing, and no failure that was repaired."""
     journeys = (await node.read("records", **{"track.person": person(id_)}))["items"]
     outcomes = [one["outcome"] for one in journeys]
+    # Without a checkpoint, an execution is found only by its first document.
+    cancelled = (await node.read("executions", state="CANCELLED"))["items"]
+    unrecorded = len({one["id"] for one in cancelled} - node.checkpointed)
     for name in {"pay", "ledger"}.intersection(plan.writes):
         stored = sum(row[0] == id_ for row in targets.rows(name))
         problem = f"row {id_} is traced as {outcomes}, and is in {name} {stored} times"
-        assert outcomes.count("delivered") <= stored <= len(outcomes), problem
+        assert outcomes.count("delivered") <= stored <= len(outcomes) + unrecorded, problem
         # SQLite does not report which keys of a batch a deletion has matched.
         sent = outcomes.count("delivered") + outcomes.count("unconfirmed")
         assert not is_repaired or sent == stored, problem

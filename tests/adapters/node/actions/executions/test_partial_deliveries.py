@@ -118,17 +118,21 @@ async def test_only_a_repair_finishes_a_partly_delivered_row(job, read, writes, 
         assert not (await player.node.read("failures"))["items"]
 
 
-@pytest.mark.parametrize(("fields", "requests"), [({}, 2), ({"effect": "once"}, 1)])
-async def test_version_1_holds_back_a_row_only_for_a_declared_effect(fields, requests):
+@pytest.mark.parametrize(
+    ("fields", "dedup", "requests"),
+    [({}, {}, 2), ({"effect": "once"}, {}, 1), ({"effect": "once"}, {"protect": "none"}, 2)],
+)
+async def test_version_1_holds_back_a_row_only_for_a_declared_effect(fields, dedup, requests):
     plan = Plan("deduplicated batches", ("pay", "mirror"))
     async with player_of(plan) as player:
         process = plan.process(2) | {"molecule": 1}
         del process["steps"][1]["write_kind"]
         process["steps"][1] |= fields
+        process["steps"][0] |= dedup
         await player.node.apply(player.targets.files(process))
         player.targets.refuse("mirror", [1])
         await player.change([(1, 5)])
         player.targets.refuse()
         await player.source.deliver(player.changes)
         assert len(player.targets.rows("pay")) == requests
-        assert player.targets.rows("mirror") == ([] if fields else [(1, 5)])
+        assert player.targets.rows("mirror") == ([] if requests == 1 else [(1, 5)])
