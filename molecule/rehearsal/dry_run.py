@@ -49,7 +49,7 @@ from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime import component_calls
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.security.redaction import Redactor
 
 _PAUSE_MS_MAX: Final = 1_000

@@ -11,7 +11,8 @@ from molecule.definition import package
 from molecule.model.encoding import long_results, payload
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.runtime.process_cache import ProcessCache
 from tests.fakes.executions import documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 

@@ -23,7 +23,8 @@ from molecule.worker.monitoring.metrics import WorkerMetrics
 from molecule.worker.network.connection_monitor import ConnectionMonitor
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.kernel_lease import Lease
-from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.step_executor import StepExecutor
 from tests.fakes.target import Target
 

@@ -10,7 +10,7 @@ from molecule.engine.protocol.events import RequestFailed
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import ErrorClass
 from molecule.worker.network import reach_tests
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 
 _TEST_S: Final = 5
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)

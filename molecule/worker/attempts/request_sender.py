@@ -59,7 +59,7 @@ from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.monitoring.running_steps import RunningSteps
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.runtime import component_calls
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 
 _NO_INTENT_US: Final = 1
 """A time in the past, so that a `once` request without an intent is never sent."""

@@ -16,7 +16,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.worker.attempts.connection_gates import SendGuard
 from molecule.worker.network import reach_tests
 from molecule.worker.network.connection_monitor import ConnectionMonitor, Watch
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 
 _CLEANUP_S: Final = 0.5
 """How long an interrupted client may try to close its connection gracefully."""

@@ -72,7 +72,8 @@ from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.node_client.kernel_lease import Fenced, Lease
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
-from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.record_reader import RecordReader
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security import quoted_secrets

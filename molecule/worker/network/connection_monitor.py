@@ -16,7 +16,7 @@ import structlog
 
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.network import reach_tests
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 
 _log = structlog.get_logger()
 

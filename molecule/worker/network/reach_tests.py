@@ -14,7 +14,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.network.probe import Probe, ProbeContext
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 
 _UNREACHABLE_CODES: Final = frozenset(
     {

@@ -59,7 +59,7 @@ from molecule.worker.monitoring.trigger_health import TriggerHealthTracker
 from molecule.worker.network.connection_monitor import Watch
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.services.trigger_throttle import HoldPoint, TriggerThrottle
 
 _log = structlog.get_logger()

@@ -27,7 +27,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
 from tests.adapters.node.access.callers import user

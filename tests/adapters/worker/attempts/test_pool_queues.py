@@ -6,7 +6,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.worker.attempts.pool_queues import LongWaits, PoolWaiter
-from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.runtime.opened_process import OpenedProcess
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners
 

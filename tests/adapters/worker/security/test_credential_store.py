@@ -12,7 +12,8 @@ from molecule.definition.resources.build_results import Connection
 from molecule.model.errors import CredentialUnavailable
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.credential_store import Credentials
 from tests.components.builders import REGISTRY
 from tests.fakes.executions import a_process, documents
