@@ -29,7 +29,7 @@ from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.node_client.node_stream import NodeStream, OpenStream
 from molecule.worker.services import node_requests
 from molecule.worker.services.comparison_jobs import ComparisonJobs
-from molecule.worker.services.trigger_runner import TriggerRunner
+from molecule.worker.services.trigger_host import TriggerHost
 
 _log = structlog.get_logger()
 
@@ -76,7 +76,7 @@ class WorkerHost:
         """
         self._last_interrupted_token = 0
         """The highest fencing token of an attempt that ended in the middle of a step."""
-        self._triggers: dict[tuple[str, str], tuple[TriggerRunner, asyncio.Task[None]]] = {}
+        self._triggers = TriggerHost(services)
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._comparisons = ComparisonJobs(services.packages)
         self._held_back: list[w.ToWorker] = []
@@ -108,20 +108,11 @@ class WorkerHost:
             )
             for execution, attempt in self._executions.items()
         ]
-        triggers = [
-            w.TriggerStatus(
-                environment=environment,
-                process=process,
-                token=runner.token,
-                health=runner.health.snapshot(),
-            )
-            for (environment, process), (runner, _) in self._triggers.items()
-        ]
         status = w.WorkerStatus(
             resident_bytes=kernel_lease.resident_bytes(),
             running=running,
             complete=True,
-            triggers=triggers,
+            triggers=self._triggers.take_statuses(),
             suspected_connections=self._services.connections.suspected(),
         )
         self._stream.send(w.FromWorker(status=status))
@@ -195,10 +186,10 @@ class WorkerHost:
             case "hand_back":
                 self._hand_back(order.hand_back)
             case "run_trigger":
-                self._start_trigger(order.run_trigger)
+                self._triggers.start(order.run_trigger, self._group)
             case "stop_trigger":
                 self._forget_held_back(order.stop_trigger)
-                self._stop_trigger(order.stop_trigger)
+                self._triggers.stop(order.stop_trigger)
             case "ended":
                 self._services.metrics.ended_elsewhere(order.ended)
             case "shutdown":
@@ -342,24 +333,6 @@ class WorkerHost:
         attempt.runner.stop()
         attempt.task.cancel()
 
-    def _start_trigger(self, order: w.RunTrigger) -> None:
-        name = (order.environment, order.process)
-        current = self._triggers.get(name)
-        if current is not None:
-            if current[0].token >= order.token:
-                return
-            current[1].cancel()
-        services = self._services
-        runner = TriggerRunner(order, services)
-        self._triggers[name] = (runner, self._group.create_task(runner.run()))
-
-    def _stop_trigger(self, order: w.StopTrigger) -> None:
-        name = (order.environment, order.process)
-        current = self._triggers.get(name)
-        if current is not None and current[0].token <= order.token:
-            del self._triggers[name]
-            current[1].cancel()
-
     def _start_request(self, request: w.WorkerRequest) -> None:
         task = self._group.create_task(self._answer(request))
         self._requests[request.number] = task
@@ -415,5 +388,5 @@ class WorkerHost:
 
     def _tasks(self) -> list[asyncio.Task[None]]:
         running = [attempt.task for attempt in self._executions.values()]
-        triggers = [task for _, task in self._triggers.values()]
+        triggers = self._triggers.tasks()
         return [*running, *triggers, *self._requests.values(), *self._final_acks.values()]

@@ -6,12 +6,13 @@ request handler, and returns each response under the number of its request.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from typing import Final, Protocol
+from typing import Protocol
 
 import structlog
 
 from molecule.config import Limits
 from molecule.model.errors import BrokenInvariant, MoleculeError, Unavailable
+from molecule.node.workers.sent_packages import SentPackages
 from molecule.rpc import interceptor
 from molecule.rpc.message_queue import MessageQueue
 from molecule.support.pending_calls import PendingCalls
@@ -19,9 +20,6 @@ from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 
 _log = structlog.get_logger()
-
-_TRACKED_PACKAGES_MAX: Final = 128
-"""The number of packages that a worker is assumed to have cached. Its cache holds twice as many."""
 
 PackageSource = Callable[[w.ToWorker], Awaitable[list[w.PutPackage]]]
 """Returns the packages that must reach the worker before a message."""
@@ -130,13 +128,7 @@ class WorkerStream:
         self._orders: asyncio.Queue[w.ToWorker] = asyncio.Queue()
         self.outgoing: MessageQueue[w.ToWorker] = MessageQueue(limits)
         """The messages that are ready to be sent."""
-        self._sent: dict[str, int] = {}
-        """The content hash of each package sent to the worker, by version. The hash is needed
-        because an environment's settings keep the same version name when they change.
-
-        Only recent packages are tracked. The worker evicts packages too, and work that needed an
-        evicted one would fail.
-        """
+        self._sent = SentPackages(limits)
         self._requests: PendingCalls[w.WorkerReply] = PendingCalls()
         self._on_partial: dict[int, OnMore] = {}
         self.submits: set[asyncio.Task[None]] = set()
@@ -207,15 +199,8 @@ class WorkerStream:
             except MoleculeError as error:
                 self._fail_delivery(order, error)
                 continue
-            for package in packages:
-                content = hash(package.content)
-                if self._sent.get(package.version) != content:
-                    self._sent.pop(package.version, None)
-                    self._sent[package.version] = content
-                    if len(self._sent) > _TRACKED_PACKAGES_MAX:
-                        del self._sent[next(iter(self._sent))]
-                    self.outgoing.put(w.ToWorker(package=package))
-            self.outgoing.put(order)
+            for message in self._sent.messages_for(order, packages):
+                self.outgoing.put(message)
 
     def _fail_delivery(self, order: w.ToWorker, error: MoleculeError) -> None:
         _log.warning("order_undelivered", worker=self.worker, reason=error.message)
