@@ -49,6 +49,7 @@ from molecule.definition.resources.connection_and_environment_files import (
     resolve_connection,
 )
 from molecule.definition.resources.lookup_tables import read_table
+from molecule.definition.resources.process_settings import ProcessSettings
 from molecule.definition.resources.user_functions import by_precedence, files_of, read_functions
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings, did_you_mean
@@ -177,11 +178,19 @@ def read_draft_connection(
 
 
 def open_package(
-    package: bytes, environment_settings: bytes, registry: Registry, limits: Limits = _LIMITS
+    package: bytes,
+    environment_settings: bytes | ProcessSettings,
+    registry: Registry,
+    limits: Limits = _LIMITS,
 ) -> RunnableProcess:
     """Open a version for execution. Raises `InvalidProcess` if it does not fit the environment."""
     content = contents(package)
-    environment = settings_of.decode(environment_settings)
+    if isinstance(environment_settings, ProcessSettings):
+        paths = (path for path in content["files"] if path.startswith("connections/"))
+        names = (PurePosixPath(path).stem for path in paths)
+        environment = environment_settings.of_process(content["process"], names)
+    else:
+        environment = settings_of.decode(environment_settings)
     builder = _Builder(
         {path: text.encode() for path, text in content["files"].items()},
         environment.name,

@@ -97,8 +97,8 @@ def parse_process(
     if root is not None:
         reader = ValueReader(findings, registry.expressions, limits, tables, files)
         defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
-        steps = StepParser(reader, registry, file, connections, defaults)
-        steps.processes = processes or steps.processes
+        processes = processes or ProcessIndex({}, limits)
+        steps = StepParser(reader, registry, file, connections, defaults, processes)
         definition = _ProcessParser(root, reader, steps).read()
     if definition is not None and not findings.errors:
         replacement_checks.check_blocks(definition, findings)

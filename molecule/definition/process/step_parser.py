@@ -17,7 +17,6 @@ from molecule.component.list_traits import traits_of
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
-from molecule.config import Limits
 from molecule.definition.process import compensation, guard_steps
 from molecule.definition.process.common_step_fields import (
     COMMON_FIELDS,
@@ -74,11 +73,11 @@ class StepParser:
     connections: Mapping[str, str] | None
     """The connector type of each connection, by name. If None, names are not checked."""
     defaults: FileDefaults
+    processes: ProcessIndex
+    """The processes that may be called."""
     ids: dict[str, int] = field(default_factory=dict)
     used_connections: set[str] = field(default_factory=set)
     used_tables: set[str] = field(default_factory=set)
-    processes: ProcessIndex = field(default_factory=lambda: ProcessIndex({}, Limits()))
-    """The processes that may be called."""
     used_processes: set[str] = field(default_factory=set)
     """The files of the processes that are called."""
     total: list[int] = field(default_factory=lambda: [0])

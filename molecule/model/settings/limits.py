@@ -400,8 +400,14 @@ class Limits(Settings):
     """Messages that a node queues for one worker."""
     worker_memory_sample_ms: int = 100
     """Interval between checks of the workers' memory."""
-    packages_cached_max: int = 256
+    packages_cached_max: int = 50_000
     """Process versions and environment settings that a node caches for its workers."""
+    packages_cached_bytes_max: int = 64 * 1024 * 1024
+    """Total size of those versions and settings. Each worker keeps up to twice as much."""
+    idle_processes_bytes_max: int = 16 * 1024 * 1024
+    """Total size of the source files of the unused processes that a worker keeps compiled."""
+    idle_process_kept_ms: int = 20 * 60_000
+    """How long a worker keeps an unused process compiled."""
     trigger_error_length_max: int = 300
     """Characters kept of a trigger's last error."""
     intent_age_ms_max: int = 1_000

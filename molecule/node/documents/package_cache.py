@@ -17,6 +17,7 @@ from molecule.model.errors import DamagedData, MoleculeError, NotFound
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.storage.state_store import StateStore
+from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -26,6 +27,9 @@ _SETTINGS: Final = "settings"
 _SEALED: Final = "sealed"
 
 _CREDENTIALS: Final = "credentials:"
+
+_REVISIONS_MAX: Final = 4
+"""How many revisions of an environment's settings or credentials are kept for orders in transit."""
 
 _CATCH_UP_TIMEOUT_S: Final = 0.5
 """The timeout for fetching a package from other voters while this replica is catching up. It is
@@ -155,8 +159,11 @@ class PackageCache:
         self._catch_up = catch_up
         self._credentials_version = credentials_version
         self._environment_digest = environment_digest
-        self._cached_max = limits.packages_cached_max
-        self._cached: dict[tuple[str, str | bytes], bytes] = {}
+        self._cached: SizedCache[tuple[str, str | bytes], w.PutPackage] = SizedCache(
+            limits.packages_cached_bytes_max, count_max=limits.packages_cached_max
+        )
+        self._revisions: dict[str, dict[str, None]] = {}
+        """The cached revisions of each environment's settings or credentials, in order of use."""
 
     @classmethod
     def for_voter(
@@ -177,8 +184,7 @@ class PackageCache:
         """Return the process package, settings and credentials that `message` refers to."""
         if message.HasField("request") and message.request.design.name in LIVE_TASKS:
             owner = f"{_CREDENTIALS}{message.request.design.deployed.environment}"
-            encrypted = await self._content(owner, _SEALED, str(self._credentials_version()))
-            return [w.PutPackage(version=owner, content=encrypted)]
+            return [await self._package(owner, owner, _SEALED, str(self._credentials_version()))]
         work = _work_request(message)
         if work is None:
             return []
@@ -187,37 +193,39 @@ class PackageCache:
         environment = work.environment
         needed = []
         if work.version:  # A notification delivery belongs to no process.
-            package = await self._content(
-                f"version/{work.process}/{work.version}", "package", work.version
-            )
-            needed.append(w.PutPackage(version=work.version, content=package))
-        settings = await self._content(
-            f"environment/{environment}", _SETTINGS, work.environment_digest
-        )
-        needed.append(w.PutPackage(version=f"environment:{environment}", content=settings))
+            owner = f"version/{work.process}/{work.version}"
+            needed.append(await self._package(work.version, owner, "package", work.version))
+        needed.append(await self._settings(work))
         if work.credentials_version:
-            owner = f"{_CREDENTIALS}{environment}"
-            encrypted = await self._credentials(owner, work)
-            needed.append(w.PutPackage(version=owner, content=encrypted))
+            needed.append(await self._credentials(f"{_CREDENTIALS}{environment}", work))
         return needed
 
-    async def _credentials(self, owner: str, work: _WorkRequest) -> bytes:
+    async def _settings(self, work: _WorkRequest) -> w.PutPackage:
+        owner, digest = f"environment/{work.environment}", work.environment_digest
+        last_used = next(reversed(self._revisions.get(owner, {})), digest)
+        if isinstance(work, w.RunTrigger) and digest != last_used:
+            # A trigger outlives changes that do not affect it, and its order is sent again when its
+            # worker dies. That must not give other work the old settings.
+            await self._load(owner, _SETTINGS, digest)
+        return await self._package(f"environment:{work.environment}", owner, _SETTINGS, digest)
+
+    async def _credentials(self, owner: str, work: _WorkRequest) -> w.PutPackage:
         version = str(work.credentials_version)
         if self._read_credentials is None:
-            return await self._content(owner, _SEALED, version)
+            return await self._package(owner, owner, _SEALED, version)
         scope = p.CredentialScope(
             process=work.process, version=work.version, environment_digest=work.environment_digest
         )
         if isinstance(work, w.TestConnection):
             scope.connection, scope.route = work.connection, work.delivery.route
         key = (f"{owner}/{version}", scope.SerializeToString())
-        if key in self._cached:
-            return self._cached[key]
+        if (cached := self._cached.get(key)) is not None:
+            return cached
         content = await self._read_credentials(
             p.PackageRequest(owner=owner, slot=_SEALED, scope=scope)
         )
         _require_current(owner, _SEALED, version, content)
-        return self._keep(key, content)
+        return self._keep(key, owner, content)
 
     def _pin_versions(self, work: _WorkRequest) -> None:
         """Fill in the current settings and credentials versions, unless the sender has set them."""
@@ -227,15 +235,30 @@ class PackageCache:
         if needs_secrets and not work.credentials_version:
             work.credentials_version = self._credentials_version()
 
-    async def _content(self, owner: str, slot: str, digest: str) -> bytes:
+    async def _package(self, name: str, owner: str, slot: str, digest: str) -> w.PutPackage:
         """Return a package, settings or credentials from the cache, loading them if needed.
 
         `digest` is the requested content digest or credentials version, and is part of the cache
-        key.
+        key. `name` is the name under which a worker stores the result.
         """
         key = (owner, digest)
-        if key in self._cached:
-            return self._cached[key]
+        package = self._cached.get(key)
+        if package is None:
+            package = self._keep(key, name, await self._load(owner, slot, digest))
+        if slot in (_SETTINGS, _SEALED):
+            self._record_revision(owner, digest)
+        return package
+
+    def _record_revision(self, owner: str, digest: str) -> None:
+        revisions = self._revisions.setdefault(owner, {})
+        revisions.pop(digest, None)
+        revisions[digest] = None
+        if len(revisions) > _REVISIONS_MAX:
+            oldest = next(iter(revisions))
+            del revisions[oldest]
+            self._cached.discard((owner, oldest))
+
+    async def _load(self, owner: str, slot: str, digest: str) -> bytes:
         try:
             content = await self._read(owner, slot)
         except NotFound:
@@ -245,13 +268,12 @@ class PackageCache:
                 raise
             content = fetched
         _require_current(owner, slot, digest, content)
-        return self._keep(key, content)
-
-    def _keep(self, key: tuple[str, str | bytes], content: bytes) -> bytes:
-        while len(self._cached) >= self._cached_max:
-            self._cached.pop(next(iter(self._cached)))
-        self._cached[key] = content
         return content
+
+    def _keep(self, key: tuple[str, str | bytes], name: str, content: bytes) -> w.PutPackage:
+        package = w.PutPackage(version=name, content=content)
+        self._cached.put(key, package, len(content))
+        return package
 
 
 def _work_request(message: w.ToWorker) -> _WorkRequest | None:

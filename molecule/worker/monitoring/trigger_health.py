@@ -3,7 +3,8 @@
 The module is pure.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model.runtime.trigger_offsets import GAP_ALERT_MS
@@ -20,15 +21,30 @@ class TriggerHealthTracker:
         self._has_failed = False
         """Whether anything failed in the current poll."""
         self._last: BaseException | None = None
+        self._on_change: Callable[[], None] | None = None
+
+    @contextmanager
+    def observed_by(self, on_change: Callable[[], None]) -> Iterator[None]:
+        """Call `on_change` whenever the health changes during the block."""
+        self._on_change = on_change
+        try:
+            yield
+        finally:
+            self._on_change = None
+
+    def _edit(self) -> w.TriggerHealth:
+        if self._on_change is not None:
+            self._on_change()
+        return self._health
 
     def record_source(self, connection: str) -> None:
         """Record the connection that the trigger's node must be able to reach."""
-        self._health.connection = connection
+        self._edit().connection = connection
 
     def record_success(self, *, now_ms: int) -> None:
         """Record a success, such as an accepted submission."""
-        self._health.succeeded_at_ms = now_ms
-        self._health.failures = 0
+        self._edit().succeeded_at_ms = now_ms
+        self._edit().failures = 0
 
     def end_poll(self, *, now_ms: int) -> None:
         """End a poll, which counts as a success unless something failed in it."""
@@ -38,20 +54,20 @@ class TriggerHealthTracker:
 
     def expect_poll(self, *, at_ms: int) -> None:
         """Record from when on the trigger owes progress; 0 means from its assignment."""
-        self._health.poll_due_at_ms = at_ms
+        self._edit().poll_due_at_ms = at_ms
 
     def record_progress(self, *, now_ms: int) -> None:
         """Record that a long poll is still advancing."""
         if self._health.HasField("poll_due_at_ms"):
-            self._health.poll_due_at_ms = max(self._health.poll_due_at_ms, now_ms)
+            self._edit().poll_due_at_ms = max(self._health.poll_due_at_ms, now_ms)
 
     def record_throttled(self, *, is_throttled: bool) -> None:
         """Record whether the trigger waits for its process to work off a backlog."""
-        self._health.is_throttled = is_throttled
+        self._edit().is_throttled = is_throttled
 
     def record_end(self) -> None:
         """Record that the trigger will never have more work."""
-        self._health.ClearField("poll_due_at_ms")
+        self._edit().ClearField("poll_due_at_ms")
 
     def record_failure(self, error: BaseException, message: str, *, now_ms: int) -> None:
         """Record a failure; an exception that is seen again while it propagates counts once."""
@@ -59,17 +75,17 @@ class TriggerHealthTracker:
             return
         self._last = error
         self._has_failed = True
-        self._health.failures += 1
-        self._health.failed_at_ms = now_ms
-        self._health.error = self._sanitize(message)
+        self._edit().failures += 1
+        self._edit().failed_at_ms = now_ms
+        self._edit().error = self._sanitize(message)
 
     def record_warning(self, message: str, *, now_ms: int) -> None:
         """Record a warning, which does not count as a failure."""
-        self._health.warning, self._health.warned_at_ms = self._sanitize(message), now_ms
+        self._edit().warning, self._edit().warned_at_ms = self._sanitize(message), now_ms
 
     def record_gap(self, message: str, count: int, *, now_ms: int) -> None:
         """Record lost input. A trigger that restarts may report the same gap again."""
-        health, gap = self._health, self._sanitize(message)
+        health, gap = self._edit(), self._sanitize(message)
         if now_ms - health.gap_at_ms > GAP_ALERT_MS:
             health.gap_messages = count
         elif gap != health.gap:
@@ -79,8 +95,8 @@ class TriggerHealthTracker:
 
     def record_duplicates(self, last: str, count: int, *, now_ms: int) -> None:
         """Count events that were skipped as duplicates, and describe the last one."""
-        self._health.duplicates += count
-        self._health.duplicate, self._health.duplicate_at_ms = self._sanitize(last), now_ms
+        self._edit().duplicates += count
+        self._edit().duplicate, self._edit().duplicate_at_ms = self._sanitize(last), now_ms
 
     def _sanitize(self, message: str) -> str:
         return self._redact(escape_invalid(message))[: self._error_length_max]
@@ -91,8 +107,8 @@ class TriggerHealthTracker:
 
     def record_lag(self, messages: int, *, now_ms: int) -> None:
         """Record the number of messages waiting at the source."""
-        self._health.lag = messages
-        self._health.lags_since_ms = (self._health.lags_since_ms or now_ms) if messages else 0
+        self._edit().lag = messages
+        self._edit().lags_since_ms = (self._health.lags_since_ms or now_ms) if messages else 0
 
     def snapshot(self) -> w.TriggerHealth:
         """Return a copy of the current health for the node process."""

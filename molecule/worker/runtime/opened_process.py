@@ -36,7 +36,6 @@ class OpenedProcess:
     """The cluster credentials and Vault secrets that its connections need."""
     versions: tuple[int, ...] = ()
     """The version of each of them when the process was opened."""
-    settings_digest: str = ""
     shared_backoffs: MutableMapping[object, LoginBackoff] = field(default_factory=dict)
     """The back-offs of all processes, which share the accounts behind their connections."""
     _backoffs: dict[tuple[tuple[str, ...], bool], LoginBackoff | None] = field(default_factory=dict)
@@ -115,7 +114,9 @@ class OpenedProcess:
             return None
         versions = dict(zip(self.credential_names, self.versions, strict=True))
         local = [reference for reference in used if reference not in versions]
-        key = (self.settings_digest, connections, tuple(map(versions.get, used)), for_tests)
+        environment = self.process.environment
+        settings = repr([environment.connections.get(name) for name in connections])
+        key = (environment.name, settings, connections, tuple(map(versions.get, used)), for_tests)
         backoff = LoginBackoff(partial(_local_fingerprint, self.credentials, local))
         return self.shared_backoffs.setdefault(key, backoff)
 

@@ -5,12 +5,13 @@ The node process sends a package before any order that needs it.
 Invariant: an execution uses the environment settings that were current when it was delivered.
 """
 
-import hashlib
+import asyncio
 from collections import OrderedDict
 from collections.abc import Iterator, MutableMapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Final
-from weakref import WeakValueDictionary
+from weakref import WeakValueDictionary, ref
 
 import structlog
 
@@ -19,23 +20,34 @@ from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Connection, RunnableProcess
+from molecule.definition.resources.process_settings import ProcessSettings
 from molecule.model.alerting.notification_routes import Route
-from molecule.model.errors import NotFound
 from molecule.model.naming import credential_references
 from molecule.worker.runtime.opened_process import POOL, OpenedProcess
+from molecule.worker.runtime.received_packages import ReceivedPackages
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.login_backoff import LoginBackoff
 
 _log = structlog.get_logger(__name__)
 
-_OPENED_MAX: Final = 64
-_CONTENTS_MAX: Final = 256
+_IDLE_MIN: Final = 64
+"""The number of unused processes that may stay open however large they are."""
 _ENVIRONMENT: Final = "environment:"
 _CREDENTIALS: Final = "credentials:"
 
 
+@dataclass(slots=True)
+class _Entry:
+    opened: OpenedProcess
+    size_bytes: int
+    settings_digest: str
+    """The digest of the settings that the process depends on."""
+    checked_settings: ref[ProcessSettings]
+    """The newest settings that are known to have that digest."""
+
+
 class ProcessCache:
-    """A least-recently-used cache of package contents and of the processes opened from them.
+    """The processes that are in use or were used recently, by version and environment.
 
     The clients of an evicted process are closed when its last user has finished.
     """
@@ -46,8 +58,14 @@ class ProcessCache:
         self._registry = registry
         self._limits = limits
         self.credentials = credentials or Credentials()
-        self._contents: OrderedDict[str, bytes] = OrderedDict()
-        self._opened: OrderedDict[tuple[str, str], OpenedProcess] = OrderedDict()
+        self.received = ReceivedPackages(limits)
+        self._entries: dict[tuple[str, str], _Entry] = {}
+        self._idle: OrderedDict[tuple[str, str], float] = OrderedDict()
+        """When each process without users was last used, oldest first."""
+        self._idle_bytes = 0
+        self._now_s = 0.0
+        """The time from the first to the latest call of `expire`."""
+        self._started_s: float | None = None
         self._evicted: list[OpenedProcess] = []
         self._backoffs: MutableMapping[object, LoginBackoff] = WeakValueDictionary()
 
@@ -55,49 +73,77 @@ class ProcessCache:
         """Store a package, or an environment's settings or credentials; the newest wins."""
         if name.startswith(_CREDENTIALS):
             self.credentials.put(name.removeprefix(_CREDENTIALS), content)
-            return
-        self._contents[name] = content
-        self._contents.move_to_end(name)
-        while len(self._contents) > _CONTENTS_MAX:
-            self._contents.popitem(last=False)
+        elif name.startswith(_ENVIRONMENT):
+            self.received.put_settings(name.removeprefix(_ENVIRONMENT), content)
+        else:
+            self.received.put_package(name, content)
 
     def open(self, version: str, environment: str) -> OpenedProcess:
         """Return the cached process. Raises `NotFound` or the errors of `open_package`.
 
         If its credentials have changed, it gets new clients, and current users keep the old ones.
         """
-        settings = self._content(_ENVIRONMENT + environment)
-        key = (version, hashlib.sha256(settings).hexdigest())
-        opened = self._opened.get(key)
-        if opened is None:
-            content = self._content(version)
+        key, settings = (version, environment), self.received.settings(environment)
+        entry = self._entries.get(key)
+        if entry is not None and entry.checked_settings() is not settings:
+            entry.checked_settings = ref(settings)
+            if entry.settings_digest != _settings_digest(settings, entry.opened.process):
+                self._remove(key)
+                entry = None
+        if entry is None:
+            content = self.received.package(version)
             process = packages.open_package(content, settings, self._registry, self._limits)
-            names = _credential_names(process)
-            versions = self.credentials.versions(environment, names)
-            opened = self._opened[key] = OpenedProcess(
-                process, self.credentials, names, versions, key[1], self._backoffs
+            entry = self._entries[key] = _Entry(
+                self._with_clients(process, environment),
+                len(content),
+                _settings_digest(settings, process),
+                ref(settings),
             )
-            while len(self._opened) > _OPENED_MAX:
-                self._evict(self._opened.popitem(last=False)[1])
-        elif opened.credential_names:
-            versions = self.credentials.versions(environment, opened.credential_names)
-            if versions != opened.versions:
-                self._evict(opened)
-                opened = OpenedProcess(
-                    opened.process,
-                    self.credentials,
-                    opened.credential_names,
-                    versions,
-                    key[1],
-                    self._backoffs,
-                )
-                self._opened[key] = opened
-        self._opened.move_to_end(key)
-        return opened
+        elif (names := entry.opened.credential_names) and (
+            self.credentials.versions(environment, names) != entry.opened.versions
+        ):
+            self._evict(entry.opened)
+            entry.opened = self._with_clients(entry.opened.process, environment)
+        self._mark_if_idle(key)
+        return entry.opened
+
+    def _with_clients(self, process: RunnableProcess, environment: str) -> OpenedProcess:
+        names = _credential_names(process)
+        versions = self.credentials.versions(environment, names)
+        return OpenedProcess(process, self.credentials, names, versions, self._backoffs)
+
+    def _mark_if_idle(self, key: tuple[str, str]) -> None:
+        """Make a process without users the last one to be evicted."""
+        entry = self._entries.get(key)
+        if entry is None or entry.opened.users:
+            return
+        self._unmark_idle(key)
+        self._idle[key] = self._now_s
+        self._idle_bytes += entry.size_bytes
+        bytes_max = self._limits.idle_processes_bytes_max
+        while self._idle_bytes > bytes_max and len(self._idle) > _IDLE_MIN:
+            self._remove(next(iter(self._idle)))
+
+    def _unmark_idle(self, key: tuple[str, str]) -> None:
+        if self._idle.pop(key, None) is not None:
+            self._idle_bytes -= self._entries[key].size_bytes
+
+    def _remove(self, key: tuple[str, str]) -> None:
+        self._unmark_idle(key)
+        self._evict(self._entries.pop(key).opened)
+
+    def expire(self, *, now_s: float) -> None:
+        """Evict the processes that were unused for `idle_process_kept_ms`."""
+        if self._started_s is None:
+            self._started_s = now_s
+        self._now_s = now_s - self._started_s
+        before_s = self._now_s - self._limits.idle_process_kept_ms / 1000
+        while self._idle and next(iter(self._idle.values())) < before_s:
+            self._remove(next(iter(self._idle)))
 
     def route(self, environment: str, name: str) -> tuple[Route, Connection]:
         """Return a notification route from the newest settings. Raises `NotFound`."""
-        settings = self._content(_ENVIRONMENT + environment)
+        settings = self.received.encoded_settings(environment)
         return environment_codec.open_route(settings, name, self._registry, self._limits)
 
     def _evict(self, opened: OpenedProcess) -> None:
@@ -109,14 +155,16 @@ class ProcessCache:
         """Open a process and keep its clients open for the duration of the block."""
         opened = self.open(version, environment)
         opened.users += 1
+        self._unmark_idle((version, environment))
         try:
             yield opened
         finally:
             opened.users -= 1
+            self._mark_if_idle((version, environment))
 
     def _connections(self) -> Iterator[tuple[str, Connection]]:
         """Yield each connection that has an open client, with the name of its environment."""
-        for opened in [*self._evicted, *self._opened.values()]:
+        for opened in [*self._evicted, *(entry.opened for entry in self._entries.values())]:
             for connection in opened.connections:
                 yield opened.process.environment.name, connection
 
@@ -140,11 +188,12 @@ class ProcessCache:
 
     async def close(self) -> None:
         """Close every client of every process."""
-        for opened in [*self._evicted, *self._opened.values()]:
+        for opened in [*self._evicted, *(entry.opened for entry in self._entries.values())]:
             await opened.close()
 
     async def close_unused(self) -> None:
         """Close the clients of evicted processes that have no users; call this periodically."""
+        self.expire(now_s=asyncio.get_running_loop().time())
         for opened in [opened for opened in self._evicted if not opened.users]:
             try:
                 await opened.close()
@@ -153,12 +202,9 @@ class ProcessCache:
                 _log.exception("client_not_closed", process=opened.process.definition.name)
             self._evicted.remove(opened)
 
-    def _content(self, name: str) -> bytes:
-        try:
-            self._contents.move_to_end(name)
-            return self._contents[name]
-        except KeyError:
-            raise NotFound(f"this worker has not received {name}") from None
+
+def _settings_digest(settings: ProcessSettings, process: RunnableProcess) -> str:
+    return settings.digest(process.definition.name, process.connections)
 
 
 def _credential_names(process: RunnableProcess) -> tuple[str, ...]:

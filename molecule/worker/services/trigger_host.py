@@ -1,10 +1,14 @@
 """Start and stop the triggers of this worker, and collect their health."""
 
 import asyncio
+from typing import Final
 
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.services.trigger_runner import TriggerRunner
+
+_START_PAUSE_S: Final = 0.001
+"""The time left to other work between two starts, each of which compiles a process."""
 
 
 class TriggerHost:
@@ -13,6 +17,9 @@ class TriggerHost:
     def __init__(self, services: Services) -> None:
         self._services = services
         self._running: dict[tuple[str, str], tuple[TriggerRunner, asyncio.Task[None]]] = {}
+        self._starting = asyncio.Lock()
+        self._changed: dict[TriggerRunner, None] = {}
+        """The triggers whose health has changed since the last report."""
 
     def start(self, order: w.RunTrigger, group: asyncio.TaskGroup) -> None:
         """Run a trigger in `group`, first stopping one with an older fencing token."""
@@ -23,7 +30,19 @@ class TriggerHost:
                 return
             current[1].cancel()
         runner = TriggerRunner(order, self._services)
-        self._running[name] = (runner, group.create_task(runner.run()))
+        task = group.create_task(self._run(runner))
+        self._running[name] = (runner, task)
+        # A trigger that fails opens its process again, however long ago the package arrived.
+        received = self._services.packages.received
+        received.retain(order.version)
+        task.add_done_callback(lambda _: received.release(order.version))
+
+    async def _run(self, runner: TriggerRunner) -> None:
+        async with self._starting:
+            await asyncio.sleep(_START_PAUSE_S)
+        self._changed[runner] = None
+        with runner.health.observed_by(lambda: self._changed.setdefault(runner)):
+            await runner.run()
 
     def stop(self, order: w.StopTrigger) -> None:
         """Stop a trigger, unless it has a newer fencing token than the order."""
@@ -34,15 +53,16 @@ class TriggerHost:
             current[1].cancel()
 
     def take_statuses(self) -> list[w.TriggerStatus]:
-        """Return the health to report to the node process."""
+        """Return the health of the triggers that have started or changed since the last call."""
+        changed, self._changed = self._changed, {}
         return [
             w.TriggerStatus(
-                environment=environment,
-                process=process,
+                environment=runner.environment,
+                process=runner.process,
                 token=runner.token,
                 health=runner.health.snapshot(),
             )
-            for (environment, process), (runner, _) in self._running.items()
+            for runner in changed
         ]
 
     def tasks(self) -> list[asyncio.Task[None]]:

@@ -49,10 +49,7 @@ def test_changed_settings_reopen_the_process() -> None:
     assert packages.open(version, "test") is not first
 
 
-async def test_clients_of_a_process_that_is_let_go_are_closed_after_its_last_user(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("molecule.worker.runtime.process_cache._OPENED_MAX", 1)
+async def test_clients_of_a_process_that_is_let_go_are_closed_after_its_last_user() -> None:
     packages, version, settings = given()
 
     def others() -> None:
@@ -87,7 +84,7 @@ async def test_a_client_that_cannot_be_closed_keeps_no_other_one_open(
         async def close(self) -> None:
             raise OSError("the socket is gone")
 
-    monkeypatch.setattr("molecule.worker.runtime.process_cache._CLOSE_S", 0.01)
+    monkeypatch.setattr("molecule.worker.runtime.opened_process._CLOSE_S", 0.01)
     packages, version, _ = given()
     opened, last = packages.open(version, "test"), Desk()
     opened._clients.update(silent=Silent(), broken=Broken(), last=last)

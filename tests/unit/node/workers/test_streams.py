@@ -9,8 +9,6 @@ from molecule.config import Limits
 from molecule.model.errors import NotFound, Unavailable
 from molecule.node.workers.streams import WorkerStreams
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.runtime.process_cache import ProcessCache
-from tests.fakes.target import registry
 
 
 class Node:
@@ -179,27 +177,6 @@ async def test_a_trigger_submission_is_cancelled_when_its_worker_disconnects() -
         await stream
         await node.given_up.wait()
         running.cancel()
-
-
-async def test_a_worker_that_had_to_let_a_package_go_gets_it_again() -> None:
-    """It keeps so many only, and an execution whose package it lacks would fail."""
-    node, kept = Node(), ProcessCache(registry(), Limits())
-    versions = [f"v{number}" for number in range(300)]
-    async with asyncio.TaskGroup() as group:
-        tasks = await with_worker(node, group)
-        for execution in ("first", "second"):
-            for version in versions:
-                node.run(f"{execution} {version}", version)
-        await node.until_told("run second v299")
-        for task in tasks:
-            task.cancel()
-    lacking = []
-    for kind, *_, version in map(str.split, node.told):
-        if kind == "package":
-            kept.put(version, b"package")
-        elif version not in kept._contents:
-            lacking.append(version)
-    assert lacking == []
 
 
 async def test_a_lease_passes_an_order_that_waits_for_its_package() -> None:
