@@ -7,7 +7,7 @@ Invariant: a trigger acknowledges an event at its source only after `submit` has
 same event always has the same idempotency key.
 """
 
-from collections.abc import Awaitable, Mapping, Sequence
+from collections.abc import Awaitable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol
 
@@ -210,6 +210,10 @@ class TriggerContext(Protocol):
     """The number of events that were skipped as duplicates so far."""
     destinations: Sequence[str] = ()
     """The type, `url` and `table` of each step that writes through a connection."""
+    connection_key: Hashable = None
+    """Equal for triggers whose connections have the same environment, name, settings and
+    credentials. None if the trigger must share nothing with others.
+    """
 
     def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None

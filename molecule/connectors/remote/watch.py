@@ -1,5 +1,6 @@
 """The `sftp.watch` and `ftp.watch` triggers: start executions for new files on a server."""
 
+from collections.abc import Callable
 from typing import Final
 
 from molecule.component.config import Config
@@ -59,6 +60,13 @@ class RemoteWatch(FileTrigger):
     def folder(self, client: RemoteFiles) -> WatchedFolder:
         """Return the connection's root folder."""
         return RemoteFolder(client, self.matches)
+
+    def _shared_folder(self, client: RemoteFiles, matches: Callable[[str], bool]) -> WatchedFolder:
+        return RemoteFolder(client, matches)
+
+    def _can_share(self) -> bool:
+        # An extension's own `folder` may depend on the trigger's fields.
+        return super()._can_share() and type(self).folder is RemoteWatch.folder
 
 
 @trigger("sftp.watch", watch_spec("sftp"))

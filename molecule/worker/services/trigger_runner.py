@@ -156,6 +156,7 @@ class TriggerRunner(TriggerContext):
             self._has_external_source = node.type not in _INTERNAL_TRIGGERS
             self.tables = opened.process.tables
             self.destinations = _destinations(opened)
+            self.connection_key = _connection_key(opened, node.connection)
             try:
                 with self._watching(opened, node.connection):
                     self.client = await opened.client(node.connection)
@@ -597,6 +598,16 @@ class TriggerRunner(TriggerContext):
 _PERMANENT_CODES: Final = frozenset(
     {"stale_token", "invalid_input", "limit_exceeded", "forbidden", "key_conflict", "not_found"}
 )
+
+
+def _connection_key(opened: OpenedProcess, name: str | None) -> tuple[object, ...] | None:
+    connection = opened.process.connections.get(name or "")
+    if connection is None:
+        return None
+    environment = opened.process.environment.name
+    settings = repr(list(map(connection.config.anything, connection.connector.spec.fields)))
+    versions = opened.credentials.versions(environment, connection.credentials)
+    return environment, name, hashlib.sha256(settings.encode()).digest(), versions
 
 
 def _destinations(opened: OpenedProcess) -> list[str]:

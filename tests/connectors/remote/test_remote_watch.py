@@ -15,6 +15,7 @@ from molecule.model.errors import StepError, Unavailable
 from tests.components.builders import REGISTRY
 from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.connectors.file_servers import SERVERS, FileServer
+from tests.connectors.watcher_group import WatcherGroup
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -252,3 +253,14 @@ async def test_without_the_server_or_its_folder_the_trigger_fails_and_says_why(
 async def test_a_file_rests_for_a_second_at_least(server: FileServer) -> None:
     with pytest.raises(AssertionError, match="stable_for: must be at least 1s"):
         a_trigger(server.connector, stable_for="500ms")
+
+
+async def test_a_shared_listing_has_the_files_of_every_pattern(
+    server: FileServer, client: RemoteFiles
+) -> None:
+    async with WatcherGroup() as group:
+        for name in "abc":
+            server.put(f"{name}-1.csv", f"n\n{name}\n")
+            group.start(a_trigger(server.connector, pattern=f"{name}-*.csv"), client, "inbox")
+        await group.advance(1_100)
+    assert group.values() == [[{"n": name}] for name in "abc"]

@@ -13,7 +13,7 @@ import asyncio
 import fnmatch
 import hashlib
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import Executor
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -50,6 +50,7 @@ from molecule.connectors.file.watch.file_records import (
 from molecule.connectors.file.watch.folder_scanner import (
     FileChanged,
     FileTooLarge,
+    FileVersion,
     FolderScanner,
     OpenFile,
     StableFile,
@@ -58,6 +59,7 @@ from molecule.connectors.file.watch.folder_scanner import (
 )
 from molecule.connectors.file.watch.grown_files import Readings, unchanged_records
 from molecule.connectors.file.watch.markers import Markers
+from molecule.connectors.file.watch.shared_listing import SharedListing, subscribe
 from molecule.connectors.file.watch.whole_file import WholeFile
 from molecule.formats import records
 from molecule.formats.layouts import read_layout
@@ -87,6 +89,8 @@ users do not block other files.
 _SUBMITTED_PER_POLL_MAX: Final = 16
 _CHECKED_PER_POLL_MAX: Final = 64
 """Maximum number of files to check for completion in one poll."""
+_CLOCK_TICKS_MS: Final = 2
+"""Rounding must not shorten an interval, or a file would just miss an equal `stable_for`."""
 _STATES: Final = ("completed", "failed")
 _SAMPLE_CHUNK_BYTES: Final = 64 * 1024
 _FINAL: Final = ErrorClass.PERMANENT
@@ -225,34 +229,60 @@ class FileTrigger(ABC):
     def folder(self, client: Any) -> WatchedFolder:
         """Return the folder to watch through this connection."""
 
+    def _shared_folder(self, client: Any, matches: Callable[[str], bool]) -> WatchedFolder:
+        """Return the folder for shared listings, which must include every name that `matches`."""
+        del matches
+        return self.folder(client)
+
+    def _can_share(self) -> bool:
+        """Return whether the connection and `pattern` alone decide which files are watched."""
+        return type(self).matches is FileTrigger.matches
+
     def report_rows(self) -> None:
         """Submit the bad rows of a whole file with the others, because the process reports them."""
         self._reports_rows = self._format in ROW_FORMATS
 
     async def run(self, context: TriggerContext) -> None:
         """Poll the folder, submit new files and move finished ones until cancelled."""
-        watch = await self._start(context)
-        in_progress = watch.in_progress
-        while True:
-            taken = 0
-            names = {file.name for file in in_progress.values()}
-            for file in await watch.scanner.stable_files(
-                self.matches, now_ms=context.now_ms(), by_age=self._by_age
-            ):
-                if taken < _SUBMITTED_PER_POLL_MAX and _is_due(file, in_progress, names):
-                    taken += await self._try_to_take(watch, file)
-            is_full = taken >= _SUBMITTED_PER_POLL_MAX
-            fault = await self._move_finished_files(watch)
-            await self._forget_obsolete(watch)
-            if fault is not None and not is_full:
-                raise fault
-            await context.wait(0 if is_full else self._every_s)
+        is_shared = context.connection_key is not None and self._can_share()
+        key = (type(self), context.connection_key) if is_shared else object()
+        pattern = self._pattern if is_shared else "*"
+        with subscribe(key, pattern, self.paths) as shared:
+            watch = await self._start(context, shared)
+            folder = watch.scanner.folder
+            if is_shared:
+                folder = self._shared_folder(context.client, shared.matches)
+            outdated = shared.started
+            while True:
+                listing = await shared.files(folder, context.now_ms, after=outdated)
+                # The interval counts from the listing, so that the folder's triggers poll together.
+                age_s = max(0, context.now_ms() - listing.finished_ms - _CLOCK_TICKS_MS) / 1000
+                files = listing.by_pattern.get(pattern, {})
+                is_full = await self._poll(watch, files, listing.finished_ms)
+                outdated = shared.started
+                await context.wait(0 if is_full else max(0, self._every_s - age_s))
+
+    async def _poll(self, watch: _Watch, files: Mapping[str, FileVersion], listed_ms: int) -> bool:
+        """Submit new files and move finished ones; return True if more files may be waiting."""
+        taken, in_progress = 0, watch.in_progress
+        names = {file.name for file in in_progress.values()}
+        for file in watch.scanner.stable_files(
+            files, self.matches, now_ms=listed_ms, by_age=self._by_age
+        ):
+            if taken < _SUBMITTED_PER_POLL_MAX and _is_due(file, in_progress, names):
+                taken += await self._try_to_take(watch, file)
+        is_full = taken >= _SUBMITTED_PER_POLL_MAX
+        fault = await self._move_finished_files(watch)
+        await self._forget_obsolete(watch)
+        if fault is not None and not is_full:
+            raise fault
+        return is_full
 
     async def sample(self, client: Any, count: int) -> TriggerSample:
         """Return the first records of the file that would be read next, and leave it in place."""
         folder = self.folder(client)
-        files = await FolderScanner(folder, 0).stable_files(
-            self.matches, now_ms=0, by_age=self._by_age
+        files = FolderScanner(folder, 0).stable_files(
+            await folder.files(), self.matches, now_ms=0, by_age=self._by_age
         )
         if not files:
             raise no_sample(f"no file in the folder matches {self._pattern}: put one there first")
@@ -282,7 +312,7 @@ class FileTrigger(ABC):
         documents = [record_document(self.name, name, at, each) for at, each in enumerate(valid)]
         return TriggerSample(name, documents, problems)
 
-    async def _start(self, context: TriggerContext) -> _Watch:
+    async def _start(self, context: TriggerContext, listing: SharedListing) -> _Watch:
         """Continue from the markers that an earlier run of the trigger left."""
 
         async def report_unread(file: StableFile, reason: str) -> None:
@@ -293,7 +323,7 @@ class FileTrigger(ABC):
         markers = Markers(folder, context.environment, context.process)
         archiver = Archiver(folder, markers, self._after["failed"], report_unread)
         readings = Readings(markers)
-        for key in await markers.load():
+        for key in await markers.load(listing):
             if not readings.restore(key):
                 if await archiver.finish_interrupted(key):
                     await context.settle_group(self._group(context, key))

@@ -159,17 +159,22 @@ class FolderScanner:
     failed_before: set[str] = field(default_factory=set)
     """Digests of files that arrived a second time and had failed executions the first time."""
 
-    async def stable_files(
-        self, matches: Callable[[str], bool], *, now_ms: int, by_age: bool
+    def stable_files(
+        self,
+        listed: Mapping[str, FileVersion],
+        matches: Callable[[str], bool],
+        *,
+        now_ms: int,
+        by_age: bool,
     ) -> list[StableFile]:
         """Return the matching files that have been unchanged for `stable_ms`, in order.
 
-        Raises `NotFound` if the folder is missing, so that a mistyped path does not look like an
-        empty folder.
+        `now_ms` is the time at which the listing finished. The listing may be out of date by then,
+        so `open` checks each version again.
         """
         present = {
             name: version
-            for name, version in (await self.folder.files()).items()
+            for name, version in listed.items()
             if matches(name) and not name.startswith(".")
         }
         self.seen = {
@@ -197,6 +202,10 @@ class FolderScanner:
                 content = await asyncio.to_thread(OpenFile.from_file, opened, file)
             except FileNotFoundError:
                 return None
+            except FileTooLarge:
+                if await self.folder.stat(file.name) != file.version:
+                    return None
+                raise
             if await self.folder.stat(file.name) != file.version:
                 return None
             unless_returned.pop_all()

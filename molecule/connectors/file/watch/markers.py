@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import Final
 
 from molecule.connectors.file.watch.folder_scanner import WatchedFolder
+from molecule.connectors.file.watch.shared_listing import SharedListing
 from molecule.model.errors import NotFound
 
 _PREFIX: Final = ".molecule"
@@ -25,13 +26,14 @@ class Markers:
         self._is_flat = False
         self._paths: dict[str, str] = {}
 
-    async def load(self) -> list[str]:
+    async def load(self, listing: SharedListing) -> list[str]:
         """Return the keys of the markers that earlier runs left, and delete incomplete ones."""
         with suppress(NotFound, NotADirectoryError, PermissionError):
             for key in await self._folder.files(self._subfolder):
                 self._paths[key] = f"{self._subfolder}/{key}"
-        for name in await self._folder.hidden_names(self._flat_prefix):
-            self._paths[name.removeprefix(self._flat_prefix)] = name
+        for name in await listing.hidden_names(self._folder, f"{_PREFIX}."):
+            if name.startswith(self._flat_prefix):
+                self._paths[name.removeprefix(self._flat_prefix)] = name
         for key in [key for key in self._paths if key.endswith(_PARTIAL_SUFFIX)]:
             await self.remove(key)
         return sorted(self._paths)
