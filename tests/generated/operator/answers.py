@@ -16,7 +16,9 @@ class Person:
 
     @property
     def _has_unknown_keys(self):
-        """The keys of a long file cannot be predicted, nor the parent of a redriven line."""
+        """Keys cannot be predicted in a long file, after `dedup`, or for a redriven order line."""
+        if self.plan.source == "deduplicated batches":
+            return True
         is_long = self.plan.source == "watched changes" and self.plan.batch_rows == 2
         return is_long or any(one.begins_at == "lines" for one in self.node.started)
 
@@ -59,7 +61,8 @@ class Person:
             outdated = self._set_keyed_targets(advice) if "may overwrite:" in advice else ()
             await self._repair(name, skip=outdated, repeat=True)
         elif self._has_unknown_keys and "may overwrite:" in advice:
-            await self._repair(name, skip=self._set_keyed_targets(advice))
+            is_order = "for its whole list: clear" in advice
+            await self._repair(name, skip=self._set_keyed_targets(advice), overwrite=is_order)
         elif "for its whole list: clear." in advice:  # Each document is a whole order.
             await self._repair(name, overwrite=True)
         else:
