@@ -78,7 +78,8 @@ def _enter_block(run: Run, sequence: Sequence, name: str) -> Scope:
     node, inputs = sequence.steps[sequence.index], sequence.documents
     match node.spec.per:
         case "block:each":
-            foreach = Foreach(sequence, node, inputs, inputs.count, 1, run.next_scope(), next=1)
+            size = max(inputs.count, 1)  # An erasure may have emptied the input.
+            foreach = Foreach(sequence, node, inputs, size, 1, run.next_scope(), next=1)
             foreach.started_at_ms = run.now_ms
             return foreach
         case "block":
