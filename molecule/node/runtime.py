@@ -110,7 +110,9 @@ class Runtime:
         self._config, self._launch, self._opened = config, launch, opened
         self._on_fatal, self._on_refused = on_fatal, on_refused
         limits = config.limits
-        self.metrics = NodeMetrics(software=__version__, limits=limits)
+        self.metrics = NodeMetrics(
+            software=__version__, limits=limits, is_compact=config.telemetry.metrics == "compact"
+        )
         self.metrics.trace_of = otlp.trace_id_resolver(config, os.environ)
         self._channels = PeerChannels(node_certificate.load(config), limits=limits)
         self._addresses = MemberAddresses(config)

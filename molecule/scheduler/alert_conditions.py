@@ -7,6 +7,7 @@ Invariant: missing data raises no alert, except for alerts that are about missin
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
 from itertools import pairwise
 from typing import Final, NamedTuple, assert_never
 
@@ -24,6 +25,7 @@ from molecule.model.alerting.conditions import (
     PredictedExhaustion,
     Threshold,
     ValueTransform,
+    required_metrics,
 )
 
 Labels = tuple[tuple[str, str], ...]
@@ -123,11 +125,36 @@ class MetricHistory:
                 yield node, labels, [point for point in points if point[0] >= now_s - over_s]
 
 
+def is_about_process(labels: Labels) -> bool:
+    """Return whether a reading or an alert concerns one process."""
+    return any(name == "process" for name, _ in labels)
+
+
+@cache
+def _upper_limits(metric: str) -> list[Threshold]:
+    """Return a metric's conditions if only a value above their limit affects any of them."""
+    conditions = (alert.condition for alert in ALERTS.values())
+    used = [condition for condition in conditions if metric in required_metrics(condition)]
+    limits = [
+        condition
+        for condition in used
+        if isinstance(condition, Threshold)
+        and (condition.fold, condition.measure) == (Aggregation.MOST, ValueTransform.AS_IT_IS)
+        and not (condition.below or condition.or_absent)
+    ]
+    return limits if len(limits) == len(used) else []
+
+
 def is_needed(reading: Reading) -> bool:
-    """Return False for a counter that is zero or that no alert selects.
+    """Return False for a healthy process's gauge, and a counter that is zero or not selected.
 
     There are thousands of these, and `MetricHistory` assumes that a missing counter is zero.
     """
+    if (limits := _upper_limits(reading.metric)) and is_about_process(reading.labels):
+        return any(
+            reading.value > each.limit and _matches_labels(reading.labels, each.where)
+            for each in limits
+        )
     filters = _COUNTER_FILTERS.get(reading.metric)
     return filters is None or (
         reading.value > 0 and any(_matches_labels(reading.labels, where) for where in filters)

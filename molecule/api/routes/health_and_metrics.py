@@ -1,13 +1,14 @@
 """Serve `/livez`, `/readyz`, `/startupz` and `/metrics`.
 
-`/livez` reports only on the gateway process. The others query the node process once, with a short
-timeout and no retries, because a probe must reflect the current state.
+`/livez` reports only on the gateway process. The other probes query the node process once, with a
+short timeout and no retries, because a probe must reflect the current state.
 """
 
 from collections.abc import Callable
 from typing import Any, Final
 
 import orjson
+import structlog
 from fastapi import APIRouter, Request
 from starlette.responses import Response
 
@@ -16,11 +17,15 @@ from molecule.api.http.node_client import build_read_request
 from molecule.api.http.openapi import response_docs
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.schemas.responses import Alive, Readiness
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import MoleculeError, OutcomeUnknown
 from molecule.model.operations.gateway import GET_HEALTH, GET_METRICS
 from molecule.telemetry.metrics import exposition
 from molecule.telemetry.metrics.exposition import MetricsFormat
 
+_log = structlog.get_logger()
+
+_SLOW_SCRAPE_FACTOR: Final = 3
+"""The further probe timeouts for which a scrape waits if the node process is responsive."""
 _METRICS_RESPONSE: Final[dict[int | str, dict[str, Any]]] = {
     200: {
         "description": (
@@ -113,11 +118,19 @@ async def _node_metrics(
     query = {"form": form, **({"authorize": "true"} if authorize else {})}
     read_request = build_read_request(GET_METRICS, caller=request_caller(request), query=query)
     try:
-        reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
+        try:
+            reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
+        except OutcomeUnknown:
+            if not (await _health(api, request))["started"]:
+                raise
+            # The node is still rendering many series, and this request joins that work.
+            timeout_s = _SLOW_SCRAPE_FACTOR * _timeout_s(api)
+            reply = await api.node_client.read(read_request, timeout_s=timeout_s)
         return str(orjson.loads(reply.json)["text"])
-    except (MoleculeError, orjson.JSONDecodeError, KeyError):
+    except (MoleculeError, orjson.JSONDecodeError, KeyError) as error:
         if authorize:
             raise  # Only the node process can check the token.
+        _log.warning("node_metrics_missing", reason=str(error))
         return None
 
 

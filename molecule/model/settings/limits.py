@@ -316,6 +316,8 @@ class Limits(Settings):
     """Time in which the node process must answer the gateway's health, metrics and token checks."""
     metric_process_labels_max: int = 200
     """Processes that get their own label value in metrics. The rest share one."""
+    metric_problem_labels_max: int = Field(200, ge=0)
+    """Further processes that a metric names while they have a problem, so that alerts name them."""
     watchdog_sync_ms: int = Field(100, ge=1)
     """A leader whose journal syncs take longer than this on average transfers leadership to a
     faster voter.

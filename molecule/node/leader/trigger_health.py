@@ -120,8 +120,9 @@ def trigger_metrics(
 ) -> Iterator[TriggerSample]:
     """Yield the metrics of every trigger, given the health that the nodes reported."""
     health_by_assignment = index_reports(reports)
-    for name, deployment in state.deployments.items():
-        if deployment.is_deleted or not state.runs_here(deployment.environment):
+    for name in list(state.deployments):  # The state may change while the caller pauses.
+        deployment = state.deployments.get(name)
+        if deployment is None or deployment.is_deleted or not state.runs_here(name[0]):
             continue
         version = state.versions[deployment.process, deployment.version]
         trigger = state.triggers.get(name)

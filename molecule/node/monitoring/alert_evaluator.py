@@ -26,7 +26,7 @@ from molecule.model.errors import MoleculeError
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.scheduler import alert_evaluator
-from molecule.scheduler.alert_conditions import Reading, is_needed
+from molecule.scheduler.alert_conditions import Reading, is_about_process, is_needed
 from molecule.scheduler.alert_evaluator import ActiveAlert
 from molecule.scheduler.alert_evaluator import AlertEvaluator as Alerting
 from molecule.wire.v1 import commands_pb2 as c
@@ -38,6 +38,8 @@ _EVERY_S: Final = 10.0
 _READINGS_STALE_S: Final = 3 * _EVERY_S
 """A node that has sent no readings for this long is treated as absent."""
 _READINGS_MAX: Final = 2_000
+_RESERVED_ALERTS: Final = 50
+"""The capacity that alerts about processes leave for alerts about nodes and connections."""
 _METRIC_NAMES: Final = frozenset(
     {
         alert_evaluator.MAINTENANCE,
@@ -115,6 +117,8 @@ class AlertEvaluator:
         if not self._has_unsent_readings:
             return ()
         self._has_unsent_readings = False
+        if len(self._local_readings) > _READINGS_MAX:
+            _log.warning("alert_readings_omitted", count=len(self._local_readings) - _READINGS_MAX)
         return [
             p.Heartbeat.Reading(metric=metric, labels=dict(labels), value=value)
             for metric, labels, value in self._local_readings[:_READINGS_MAX]
@@ -155,6 +159,8 @@ class AlertEvaluator:
             wall_s=self._now_ms() / 1000,
         )
         began = list(_within_capacity(state, changes.started))
+        if len(began) < len(changes.started):
+            _log.warning("alerts_over_capacity", count=len(changes.started) - len(began))
         if began or changes.resolved:
             await self._commit(_record_command(epoch, began, changes.resolved))
         await self._send_notifications(epoch)
@@ -170,7 +176,9 @@ class AlertEvaluator:
             Reading(_GATEWAY_RESTARTS, (("reason", reason),), times)
             for reason, times in self._gateway_restarts().items()
         ]
-        return list(filter(is_needed, measured + ended))
+        # A heartbeat may not hold them all, and only this node knows the readings about itself.
+        needed = filter(is_needed, measured + ended)
+        return sorted(needed, key=lambda reading: is_about_process(reading.labels))
 
     async def _send_notifications(self, epoch: int) -> None:
         alert_state, time_ms = self._state().alerts, self._now_ms()
@@ -196,8 +204,12 @@ class AlertEvaluator:
 def _within_capacity(state: ClusterState, began: Sequence[ActiveAlert]) -> Iterator[ActiveAlert]:
     """Yield the new alerts that fit in the state. The rest would be rejected every time."""
     for severity in ("page", "ticket"):
-        same_severity = [firing for firing in began if firing.alert.severity == severity]
-        yield from same_severity[: alert_commands.remaining_capacity(state, severity)]
+        capacity = alert_commands.remaining_capacity(state, severity)
+        for firing in began:
+            reserved = _RESERVED_ALERTS if is_about_process(firing.labels) else 0
+            if firing.alert.severity == severity and capacity > reserved:
+                capacity -= 1
+                yield firing
 
 
 def _record_command(

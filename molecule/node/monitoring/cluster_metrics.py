@@ -1,7 +1,7 @@
 """Scan the replicated state for the cluster-wide metrics that only the leader exports.
 
-Executions are counted in slices, and less often when there are many, so that the scan does not
-block the event loop.
+Executions and triggers are read in slices, and less often when there are many, so that the scan
+does not block the event loop.
 """
 
 import asyncio
@@ -24,6 +24,7 @@ from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState, WaitReason
 from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.clocks import aligned_timers
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader import trigger_health
 from molecule.node.monitoring import edi_exchanges
 from molecule.raft.model.configuration import Configuration
@@ -37,7 +38,8 @@ _EVERY_S: Final = 1.0
 _RECENT_MS: Final = 3_600_000
 _DEAD_LETTERS_EVERY_S: Final = 15.0
 _PAUSE_FACTOR: Final = 30
-"""The pause after a scan is at least this many times as long as the scan."""
+"""The pause after a scan is this many times as long as the scan, up to `_PAUSE_S_MAX`."""
+_PAUSE_S_MAX: Final = 60.0
 _SLICE: Final = 2_000
 _REASONS: Final = frozenset(WaitReason)
 
@@ -165,9 +167,9 @@ class ClusterMetricsCollector:
             return
         metrics.workers.retain_nodes({node.id for node in state.nodes.values() if node.is_up})
         try:
-            metrics.triggers.update(
-                trigger_health.trigger_metrics(state, self._triggers(), now_ms=self._now_ms())
-            )
+            samples = trigger_health.trigger_metrics(state, self._triggers(), now_ms=self._now_ms())
+            async for _ in in_slices(metrics.triggers.update_in_steps(samples)):
+                pass
             snapshot = await self._collect(state)
         except MoleculeError:
             return  # Leadership was lost. The next update clears the metrics.
@@ -282,7 +284,7 @@ async def _repeat(action: Callable[[], Any], every_s: float) -> None:
     while True:
         started_s = time.monotonic()
         await action()
-        pause_s = _PAUSE_FACTOR * (time.monotonic() - started_s)
+        pause_s = min(_PAUSE_FACTOR * (time.monotonic() - started_s), _PAUSE_S_MAX)
         await asyncio.sleep(max(aligned_timers.delay_s(every_s), pause_s))
 
 

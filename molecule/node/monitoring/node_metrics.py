@@ -4,6 +4,7 @@ This module only observes. The leader's scan of the whole state is in `cluster_m
 """
 
 import asyncio
+from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -44,6 +45,7 @@ nothing.
 """
 _REGISTERED_AT_ONCE: Final = 200
 """Deployments whose counters are created in one step, which blocks the event loop."""
+_UPDATES_PER_SWEEP: Final = 60
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +104,9 @@ class NodeMetricsCollector:
                 (*name, "executions"), connection.waited_ms / 1_000, counts=False
             )
         self._registered_versions: dict[DeploymentName, str] = {}
-        self._has_unregistered = True
+        self._unregistered: deque[DeploymentName] = deque()
+        self._has_new_deployments = True
+        self._updates = 0
         self._register_deployments()
         replica.add_listener(self._entry_applied)
         replica.on_snapshot = metrics.raft.snapshot_written
@@ -112,14 +116,20 @@ class NodeMetricsCollector:
     def _register_deployments(self) -> None:
         """Start the counters of new deployments at zero, also on a voter that does not lead yet."""
         state = self._replica.state
-        unregistered = [
-            (name, state.versions[deployment.process, deployment.version])
-            for name, deployment in state.deployments.items()
-            if self._registered_versions.get(name) != deployment.version
-            and not deployment.is_deleted
-        ]
-        self._has_unregistered = len(unregistered) > _REGISTERED_AT_ONCE
-        for name, version in unregistered[:_REGISTERED_AT_ONCE]:
+        if self._has_new_deployments and not self._unregistered:
+            self._has_new_deployments = False
+            self._unregistered.extend(
+                name
+                for name, deployment in state.deployments.items()
+                if self._registered_versions.get(name) != deployment.version
+                and not deployment.is_deleted
+            )
+        for _ in range(min(len(self._unregistered), _REGISTERED_AT_ONCE)):
+            name = self._unregistered.popleft()
+            deployment = state.deployments.get(name)
+            if deployment is None or deployment.is_deleted:
+                continue
+            version = state.versions[deployment.process, deployment.version]
             self._registered_versions[name] = version.id
             self._metrics.register_deployment(
                 name,
@@ -127,6 +137,17 @@ class NodeMetricsCollector:
                 has_trigger=version.has_trigger,
                 has_deadline=version.deadline is not None,
             )
+
+    def _sweep(self, state: ClusterState) -> None:
+        deployed = {name for name, each in state.deployments.items() if not each.is_deleted}
+        for name in self._trigger_nodes.keys() - deployed:
+            del self._trigger_nodes[name]
+        for name in self._registered_versions.keys() - deployed:
+            del self._registered_versions[name]
+        if self._metrics.sweep(deployed, now_ms=state.time_ms):
+            # The processes that take the free label values must start at zero too.
+            self._registered_versions.clear()
+            self._has_new_deployments = True
 
     def _entry_applied(self, result: EntryResult) -> None:
         changes, metrics = result.changes, self._metrics
@@ -136,7 +157,10 @@ class NodeMetricsCollector:
                 _log.error(alarm.name, exc_info=alarm.cause, **alarm.facts)
         self._track_trigger_moves(changes)
         if changes.deployments_changed:
-            self._register_deployments()
+            self._has_new_deployments = True
+            # Many deployments are scanned by the next update, instead of once for each entry.
+            if len(self._replica.state.deployments) <= _REGISTERED_AT_ONCE:
+                self._register_deployments()
         recent_failures.record(metrics, changes.history)
         stale = self._replica.state.totals["late_words"]
         if not self._leads():
@@ -267,8 +291,10 @@ class NodeMetricsCollector:
     def update(self) -> None:
         """Update the gauges from this node's current status."""
         metrics, state, sample = self._metrics, self._replica.state, self._read_sample()
-        if self._has_unregistered:
-            self._register_deployments()
+        self._updates += 1
+        if self._updates % _UPDATES_PER_SWEEP == 0:
+            self._sweep(state)
+        self._register_deployments()
         metrics.raft.applied_index.set(state.index)
         metrics.raft.journal_bytes.set(sample.journal_bytes)
         # If the leader dies and no majority can elect another, no role change reports it.

@@ -90,7 +90,7 @@ async def publish_open(
         except MoleculeError:
             continue  # The failure counts as open until the history can be read.
         # Another execution may have failed during the query.
-        if latest[deployment] == (at_ms, execution):
+        if latest.get(deployment) == (at_ms, execution):
             rows = (row for row in page.rows if not _is_dry_run(orjson.loads(row.body)))
             latest[deployment] = next(((row.ended_at_ms, row.execution) for row in rows), (0, ""))
     metrics.open_failure.replace({name: at_ms / 1000 for name, (at_ms, _) in latest.items()})

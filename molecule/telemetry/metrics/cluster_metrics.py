@@ -9,10 +9,13 @@ from prometheus_client import CollectorRegistry, Counter, Histogram
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.telemetry.metrics.label_cardinality import (
     PROCESS,
+    IsProblem,
     LabelLimiter,
     Labels,
+    ProcessLimiter,
     SeriesCache,
     SnapshotGauge,
+    above,
     total,
 )
 
@@ -146,13 +149,20 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
     ),
 }
 """The metric name, labels and help text for each field of `ClusterGauges`."""
+_HOUR_S: Final = 3_600
+_PROBLEMS: Final[Mapping[str, IsProblem]] = {
+    **dict.fromkeys(("in_doubt", "in_doubt_oldest_s", "quarantined"), above(0)),
+    **dict.fromkeys(("letters", "letters_oldest_s", "letters_recent"), above(0)),
+    "pending_oldest_s": above(120),
+    "waiting_oldest_s": lambda labels, age_s: labels[2] == "approval" and age_s > _HOUR_S,
+}
 
 
 class ClusterMetrics:
     """The cluster-wide metrics of a node process."""
 
     def __init__(
-        self, registry: CollectorRegistry, *, processes: LabelLimiter, names_max: int
+        self, registry: CollectorRegistry, *, processes: ProcessLimiter, names_max: int
     ) -> None:
         self._processes = processes
         self._add_histograms(registry)
@@ -173,29 +183,34 @@ class ClusterMetrics:
                 registry=registry,
                 names=processes if labels[:2] == PROCESS else limiters.get(labels),
                 fold=max if name.endswith(("_seconds", "_ratio")) else total,
+                is_problem=_PROBLEMS.get(field_name),
             )
             for field_name, (name, labels, text) in _GAUGES.items()
         }
 
     def _add_histograms(self, registry: CollectorRegistry) -> None:
-        self._durations = SeriesCache(
-            Histogram(
-                "molecule_execution_duration_seconds",
-                "Time from the acceptance of an execution to its completion; reported by "
-                "the leader.",
-                PROCESS,
-                buckets=_DURATION_BUCKETS,
-                registry=registry,
+        self._durations = self._processes.track(
+            SeriesCache(
+                Histogram(
+                    "molecule_execution_duration_seconds",
+                    "Time from the acceptance of an execution to its completion; reported by "
+                    "the leader.",
+                    PROCESS,
+                    buckets=_DURATION_BUCKETS,
+                    registry=registry,
+                )
             )
         )
-        self._queued = SeriesCache(
-            Histogram(
-                "molecule_execution_queue_seconds",
-                "Time from the acceptance of an execution to its first assignment; "
-                "reported by the leader.",
-                PROCESS,
-                buckets=_DURATION_BUCKETS,
-                registry=registry,
+        self._queued = self._processes.track(
+            SeriesCache(
+                Histogram(
+                    "molecule_execution_queue_seconds",
+                    "Time from the acceptance of an execution to its first assignment; "
+                    "reported by the leader.",
+                    PROCESS,
+                    buckets=_DURATION_BUCKETS,
+                    registry=registry,
+                )
             )
         )
         self._failovers = Histogram(

@@ -13,9 +13,9 @@ from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
 
 from molecule.config import Limits
 from molecule.model.alerting import deadline
-from molecule.model.runtime.execution_states import TERMINAL
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.scheduling_reasons import OWNER_LOST
-from molecule.telemetry.metrics import exposition
+from molecule.telemetry.metrics import compact_set, exposition
 from molecule.telemetry.metrics.backup_metrics import BackupMetrics
 from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
 from molecule.telemetry.metrics.cluster_metrics import ClusterMetrics
@@ -43,6 +43,8 @@ from molecule.telemetry.metrics.worker_metrics import WorkerMetrics
 
 _LEASE_TIMER: Final = "SIGALRM"
 """The signal that kills a worker whose lease has expired."""
+_RECENT_FAILURE_S: Final = 3_900
+"""A little longer than a failure raises an alert."""
 _ALARMS: Final = (
     *("apply_failed", "breaker_opened", "clock_offset", "conservation_gap"),
     *("disk_level", "entry_malformed", "gray_failure"),
@@ -63,11 +65,15 @@ _WORKER_NODE_SERIES: Final = (
 class NodeMetrics:
     """All metrics of a node process, updated by its I/O layers."""
 
-    def __init__(self, *, software: str, limits: Limits) -> None:
+    def __init__(self, *, software: str, limits: Limits, is_compact: bool = False) -> None:
+        self._includes = compact_set.includes if is_compact else None
         registry = self.registry = CollectorRegistry()
         names_max = limits.metric_process_labels_max
-        processes = self._process_names = ProcessLimiter(names_max)
+        processes = self._process_names = ProcessLimiter(
+            names_max, limits.metric_problem_labels_max
+        )
         self._bounded = processes.bounded
+        self._for_alerts = processes.for_alerts
         self.trace_of: Callable[[str, str], str] = lambda _execution, _traceparent: ""
         """Returns the trace id for an execution id and its `traceparent`; empty if it is not
         traced.
@@ -87,7 +93,7 @@ class NodeMetrics:
         self.workers = WorkerMetrics(registry, processes=processes, names_max=names_max)
         self.processes = OsMetrics(registry, "molecule_node")
         RestartCollector(registry, "molecule_node_restarts")
-        self._add_executions(registry)
+        self._add_executions(registry, processes)
         self._add_health(registry)
         self._add_loop(registry)
         for counter, values in (
@@ -101,21 +107,28 @@ class NodeMetrics:
             {"version": software}
         )
 
-    def _add_executions(self, registry: CollectorRegistry) -> None:
-        self._executions = SeriesCache(
-            Counter(
-                "molecule_executions",
-                "Finished executions, by final state; reported by the leader.",
-                (*PROCESS, "state"),
-                registry=registry,
+    def _add_executions(self, registry: CollectorRegistry, processes: ProcessLimiter) -> None:
+        self._executions = processes.track(
+            SeriesCache(
+                Counter(
+                    "molecule_executions",
+                    "Finished executions, by final state; reported by the leader.",
+                    (*PROCESS, "state"),
+                    registry=registry,
+                )
             )
         )
-        self._failed_at_ms: dict[Labels, int] = {}
-        self._last_failure = Gauge(
-            "molecule_execution_last_failure_timestamp_seconds",
-            "Time of the last failed execution. Every voter reports it, also after a restart.",
-            PROCESS,
-            registry=registry,
+        self._failed_at_ms: dict[Labels, int] = processes.track({})
+        self._last_failure = processes.track(
+            SeriesCache(
+                Gauge(
+                    "molecule_execution_last_failure_timestamp_seconds",
+                    "Time of the last failed execution. Every voter reports it, also after a "
+                    "restart.",
+                    PROCESS,
+                    registry=registry,
+                )
+            )
         )
         self.latest_open_failures: dict[Labels, tuple[int, str]] = {}
         """The time and execution by process, which `recent_failures.py` checks and publishes."""
@@ -125,14 +138,17 @@ class NodeMetrics:
             "for at least an hour.",
             PROCESS,
             registry=registry,
-            names=self._process_names,
+            names=processes,
+            is_problem=lambda _, at_s: time.time() - at_s < _RECENT_FAILURE_S,
         )
-        self._accepted = SeriesCache(
-            Counter(
-                "molecule_accepted",
-                "Submissions that were accepted and committed; reported by the leader.",
-                PROCESS,
-                registry=registry,
+        self._accepted = processes.track(
+            SeriesCache(
+                Counter(
+                    "molecule_accepted",
+                    "Submissions that were accepted and committed; reported by the leader.",
+                    PROCESS,
+                    registry=registry,
+                )
             )
         )
         self._reassignments = Counter(
@@ -147,20 +163,25 @@ class NodeMetrics:
             "the leader.",
             registry=registry,
         )
-        self._dead_letters = Counter(
+        dead_letters = Counter(
             "molecule_dead_letters_stored",
             "Failed documents that were stored as dead letters; reported by the leader.",
             PROCESS,
             registry=registry,
         )
+        self._dead_letters = processes.track(SeriesCache(dead_letters))
         registry.register(MetricAlias(self._stale_commands, "molecule_raft_stale_words_rejected"))
-        registry.register(MetricAlias(self._dead_letters, "molecule_dead_letters_kept", PROCESS))
-        self._breaches = Counter(
-            "molecule_deadline_breached",
-            "Deadline breaches, by kind: `late`, `documents` or `never_ran`; reported by "
-            "the leader.",
-            (*PROCESS, "kind"),
-            registry=registry,
+        registry.register(MetricAlias(dead_letters, "molecule_dead_letters_kept", PROCESS))
+        self._breaches = processes.track(
+            SeriesCache(
+                Counter(
+                    "molecule_deadline_breached",
+                    "Deadline breaches, by kind: `late`, `documents` or `never_ran`; reported by "
+                    "the leader.",
+                    (*PROCESS, "kind"),
+                    registry=registry,
+                )
+            )
         )
 
     def _add_health(self, registry: CollectorRegistry) -> None:
@@ -253,6 +274,11 @@ class NodeMetrics:
             "Time since the node process started, when its counters were zero.",
             registry=registry,
         ).set_function(lambda: time.monotonic() - started_s)
+        self._unnamed = Gauge(
+            "molecule_metric_deployments_unnamed",
+            "Deployed processes beyond `metric_process_labels_max`, counted once per environment.",
+            registry=registry,
+        )
         self.loop_lag = Histogram(
             "molecule_loop_lag_seconds",
             "Delay between when a callback was due and when the node's event loop ran it.",
@@ -268,7 +294,7 @@ class NodeMetrics:
 
     def render(self, form: MetricsFormat = MetricsFormat.TEXT) -> bytes:
         """Render this process's part of a scrape response. Safe to call from another thread."""
-        return exposition.render(self.registry, form)
+        return exposition.render(self.registry, form, self._includes)
 
     def render_for_worker_node(self) -> bytes:
         """Render only what a worker node measures. Zeros for the rest would raise false alerts."""
@@ -306,11 +332,20 @@ class NodeMetrics:
         self._accepted.start_at_zero(labels)
         for state in sorted(TERMINAL):
             self._executions.start_at_zero((*labels, state))
-        self._dead_letters.labels(*labels)
+        self._dead_letters.start_at_zero(labels)
         if has_deadline:
             for kind in (deadline.LATE, deadline.DOCUMENTS, deadline.NEVER_RAN):
-                self._breaches.labels(*labels, kind)
+                self._breaches.start_at_zero((*labels, kind))
         self.workers.register_deployment(deployment, connections, has_trigger=has_trigger)
+
+    def sweep(self, deployed: Collection[Labels], *, now_ms: int) -> bool:
+        """Delete the series of removed processes; return True if that freed label values."""
+        self._unnamed.set(self._process_names.count_excess(deployed))
+        for name, (at_ms, _) in list(self.latest_open_failures.items()):
+            is_over = now_ms - at_ms > _RECENT_FAILURE_S * 1000
+            if is_over and (name not in deployed or self._bounded(name) != name):
+                del self.latest_open_failures[name]
+        return self._process_names.sweep(deployed)
 
     def execution_failed(self, deployment: Labels, execution: str, *, at_ms: int) -> None:
         """Record the time of a process's latest failure."""
@@ -319,15 +354,16 @@ class NodeMetrics:
         labels = self._bounded(deployment)
         if at_ms > self._failed_at_ms.get(labels, 0):
             self._failed_at_ms[labels] = at_ms
-            self._last_failure.labels(*labels).set(at_ms / 1000)
+            self._last_failure[labels].set(at_ms / 1000)
 
     def accepted(self, deployment: Labels) -> None:
         """Count an accepted execution."""
-        self._accepted[self._bounded(deployment)].inc()
+        self._accepted[self._for_alerts(deployment)].inc()
 
     def execution_finished(self, deployment: Labels, state: str) -> None:
         """Count a finished execution."""
-        self._executions[*self._bounded(deployment), state].inc()
+        is_failed = state == ExecutionState.FAILED
+        self._executions[self._for_alerts((*deployment, state), is_problem=is_failed)].inc()
 
     def execution_reassigned(self, reason: str) -> None:
         """Count an execution taken back from a lost owner."""
@@ -339,11 +375,11 @@ class NodeMetrics:
 
     def dead_letters(self, deployment: Labels, count: int) -> None:
         """Count documents stored as dead letters."""
-        self._dead_letters.labels(*self._bounded(deployment)).inc(count)
+        self._dead_letters[self._bounded(deployment)].inc(count)
 
     def deadline_breached(self, deployment: Labels, kind: str) -> None:
         """Count a deadline breach: late, document count out of range, or never ran."""
-        self._breaches.labels(*self._bounded(deployment), kind).inc()
+        self._breaches[self._for_alerts((*deployment, kind), is_problem=True)].inc()
 
     def worker_died(self, reason: str) -> None:
         """Count a worker that died. `reason` is its signal or exit code."""

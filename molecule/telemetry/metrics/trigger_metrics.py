@@ -1,15 +1,18 @@
 """Define trigger metrics, based on the reports that nodes send to the leader."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from prometheus_client import CollectorRegistry, Counter
 
 from molecule.telemetry.metrics.label_cardinality import (
     PROCESS,
-    LabelLimiter,
+    IsProblem,
     Labels,
+    ProcessLimiter,
+    SeriesCache,
     SnapshotGauge,
+    above,
     total,
 )
 
@@ -41,13 +44,15 @@ class TriggerSample:
 class TriggerMetrics:
     """The trigger metrics of a node process."""
 
-    def __init__(self, registry: CollectorRegistry, *, processes: LabelLimiter) -> None:
+    def __init__(self, registry: CollectorRegistry, *, processes: ProcessLimiter) -> None:
         self._processes = processes
 
-        def gauge(name: str, text: str) -> SnapshotGauge:
+        def gauge(name: str, text: str, is_problem: IsProblem | None = None) -> SnapshotGauge:
             text = f"{text}; reported by the leader."
             name = f"molecule_trigger_{name}"
-            return SnapshotGauge(name, text, PROCESS, registry=registry, names=processes)
+            return SnapshotGauge(
+                name, text, PROCESS, registry=registry, names=processes, is_problem=is_problem
+            )
 
         self._states = SnapshotGauge(
             "molecule_trigger_state",
@@ -59,9 +64,10 @@ class TriggerMetrics:
             registry=registry,
             names=processes,
             fold=total,
+            is_problem=lambda labels, _: labels[2] in ("failing", "waiting"),
         )
         self._failures = gauge(
-            "failures", "Consecutive failures of a trigger, or 0 if it is healthy"
+            "failures", "Consecutive failures of a trigger, or 0 if it is healthy", above(0)
         )
         self._lags = gauge("lag_messages", "Messages waiting at a trigger's source")
         self._lag_durations = gauge(
@@ -71,18 +77,23 @@ class TriggerMetrics:
             "slot_lag_seconds",
             "Time since the point up to which an sql.cdc trigger has read its replication slot, "
             "also while the trigger is paused or failing",
+            above(300),
         )
         self._gaps = gauge(
             "gap_messages",
             "Messages that a trigger's source discarded unread, until a day after the last gap. A "
             "gap of unknown size counts as 1",
+            above(0),
         )
         self._silences = gauge(
             "silent_seconds",
             "How long a trigger that is due to poll has neither made progress nor failed",
+            above(60),
         )
         self._overdue = gauge(
-            "overdue_seconds", "Time since a scheduled run was due and did not start, otherwise 0"
+            "overdue_seconds",
+            "Time since a scheduled run was due and did not start, otherwise 0",
+            above(60),
         )
         self._succeeded = SnapshotGauge(
             "molecule_trigger_last_success_timestamp_seconds",
@@ -98,48 +109,55 @@ class TriggerMetrics:
             "Time since the point up to which the target has all changes of a replicated table, "
             "also while the trigger is paused or failing; reported by the leader.",
             (*PROCESS, "table"),
+            is_problem=above(60),
             registry=registry,
             names=processes,
         )
-        self._moves = Counter(
-            "molecule_trigger_moves",
-            "Times that a trigger was moved to a different node; reported by the leader.",
-            PROCESS,
-            registry=registry,
+        self._moves = processes.track(
+            SeriesCache(
+                Counter(
+                    "molecule_trigger_moves",
+                    "Times that a trigger was moved to a different node; reported by the leader.",
+                    PROCESS,
+                    registry=registry,
+                )
+            )
         )
 
     def update(self, triggers: Iterable[TriggerSample]) -> None:
         """Replace the values for all triggers. Followers pass no triggers."""
-        samples: dict[Labels, TriggerSample] = {
-            (trigger.environment, trigger.process): trigger for trigger in triggers
+        for _ in self.update_in_steps(triggers):
+            pass
+
+    def update_in_steps(self, triggers: Iterable[TriggerSample]) -> Iterator[None]:
+        """Like `update`, but yield after each trigger, so that the caller can pause."""
+        gauges = [self._states, self._table_lags, *self._values_of(TriggerSample("", "", ""))]
+        for gauge in gauges:
+            gauge.begin()
+        for sample in triggers:
+            name = (sample.environment, sample.process)
+            self._states.stage((*name, sample.state), 1)
+            for gauge, value in self._values_of(sample).items():
+                if value is not None:
+                    gauge.stage(name, value)
+            for table, lag_ms in sample.table_lags_ms.items():
+                self._table_lags.stage((*name, table), lag_ms / 1000)
+            yield
+        for gauge in gauges:
+            gauge.publish()
+
+    def _values_of(self, sample: TriggerSample) -> dict[SnapshotGauge, float | None]:
+        return {
+            self._failures: sample.failures,
+            self._gaps: sample.gap_messages,
+            self._lags: sample.lag,
+            self._lag_durations: None if sample.lag is None else sample.lags_for_s,
+            self._slot_lags: sample.slot_lag_s,
+            self._silences: sample.silent_s,
+            self._overdue: sample.overdue_s,
+            self._succeeded: sample.succeeded_s or None,
         }
-
-        def values(read: Callable[[TriggerSample], float | None]) -> dict[Labels, float]:
-            return {
-                name: value
-                for name, sample in samples.items()
-                if (value := read(sample)) is not None
-            }
-
-        self._states.replace({(*name, sample.state): 1 for name, sample in samples.items()})
-        self._failures.replace(values(lambda sample: sample.failures))
-        self._gaps.replace(values(lambda sample: sample.gap_messages))
-        self._lags.replace(values(lambda sample: sample.lag))
-        self._lag_durations.replace(
-            values(lambda sample: None if sample.lag is None else sample.lags_for_s)
-        )
-        self._slot_lags.replace(values(lambda sample: sample.slot_lag_s))
-        self._silences.replace(values(lambda sample: sample.silent_s))
-        self._overdue.replace(values(lambda sample: sample.overdue_s))
-        self._succeeded.replace(values(lambda sample: sample.succeeded_s or None))
-        self._table_lags.replace(
-            {
-                (*name, table): lag_ms / 1000
-                for name, sample in samples.items()
-                for table, lag_ms in sample.table_lags_ms.items()
-            }
-        )
 
     def moved(self, deployment: Labels) -> None:
         """Count a move of the process's trigger to a different node."""
-        self._moves.labels(*self._processes.bounded(deployment)).inc()
+        self._moves[self._processes.bounded(deployment)].inc()

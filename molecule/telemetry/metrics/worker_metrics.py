@@ -18,7 +18,13 @@ from prometheus_client.samples import Exemplar
 
 from molecule.model.effect import ErrorClass
 from molecule.telemetry.metrics import worker_metric_definitions as families
-from molecule.telemetry.metrics.label_cardinality import PROCESS, LabelLimiter, Labels, total
+from molecule.telemetry.metrics.label_cardinality import (
+    PROCESS,
+    LabelLimiter,
+    Labels,
+    ProcessLimiter,
+    total,
+)
 from molecule.telemetry.metrics.worker_metric_definitions import FAMILIES, Family, Kind
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -43,8 +49,9 @@ class WorkerMetrics:
     """Aggregates worker metrics in a node process."""
 
     def __init__(
-        self, registry: CollectorRegistry, *, processes: LabelLimiter, names_max: int
+        self, registry: CollectorRegistry, *, processes: ProcessLimiter, names_max: int
     ) -> None:
+        self._processes = processes
         self._names: dict[Labels, LabelLimiter] = {PROCESS: processes, (): processes}
         for family in FAMILIES:
             name = family.labels[: family.named]
@@ -58,6 +65,9 @@ class WorkerMetrics:
         """Gauge values by reporting source."""
         for family in FAMILIES:
             registry.register(_FamilyCollector(family, self))
+            if family.labels[:2] == PROCESS:
+                processes.track(self._counts[family])
+                processes.track(self._sums[family])
         for kind in ("span", "log_line"):
             self._start_at_zero(families.TELEMETRY_DROPPED, kind)
 
@@ -90,7 +100,10 @@ class WorkerMetrics:
                 labels = ("", *labels)  # Release 0.4.0 does not report the environment.
             if family is None or len(labels) != len(family.labels):
                 continue  # Reported by a node with a different software version.
-            labels = self._bounded(family, labels)
+            if family is families.SCHEDULE_MISSED:
+                labels = self._processes.for_alerts(labels, is_problem=series.value > 0)
+            else:
+                labels = self._bounded(family, labels)
             if family.kind is Kind.COUNTER:
                 aggregate = self._counts[family]
                 aggregate[labels] = aggregate.get(labels, 0.0) + series.value

@@ -20,7 +20,10 @@ from tools.dashboards import grafana
 
 
 def a_node(names_max: int = 200) -> NodeMetrics:
-    return NodeMetrics(software="1", limits=Limits(metric_process_labels_max=names_max))
+    return NodeMetrics(
+        software="1",
+        limits=Limits(metric_process_labels_max=names_max, metric_problem_labels_max=0),
+    )
 
 
 def test_processes_beyond_the_limit_share_one_label() -> None:

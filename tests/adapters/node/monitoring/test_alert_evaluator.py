@@ -19,6 +19,7 @@ from molecule.node.monitoring.alert_evaluator import AlertEvaluator
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
+from molecule.telemetry.metrics.trigger_metrics import TriggerSample
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from tests.adapters.node.gateway_fixture import GatewayFixture
@@ -269,3 +270,13 @@ async def test_an_unknown_label_from_a_newer_voter_does_not_stop_the_evaluator(
         for _ in range(2):
             await judged.acquire()
         running.cancel()
+
+
+async def test_among_many_processes_only_the_failing_one_is_read_and_named(node: OneNode) -> None:
+    leader = Voter(node, "n1", leads=True)
+    without_processes = len(leader.looks._read_metrics())
+    healthy = [TriggerSample("prod", f"p{n}", "running", silent_s=1) for n in range(2_000)]
+    leader.metrics.triggers.update([*healthy, TriggerSample("prod", "last", "failing")])
+    assert len(leader.looks._read_metrics()) == without_processes + 1
+    await leader.look(times=8, every_ms=60_000)
+    assert [one.labels["process"] for one in leader.told if "process" in one.labels] == ["last"]

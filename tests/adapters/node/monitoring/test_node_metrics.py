@@ -463,3 +463,15 @@ async def test_the_last_failure_is_reported_by_a_follower_and_after_a_restart(
                 voter.figure("execution_last_failure_timestamp_seconds", process="orders")
                 == failed_s
             )
+
+
+async def test_a_deleted_process_loses_its_series(watched: Watched) -> None:
+    await watched.node.deploy("old")
+    assert watched.figure("accepted_total", process="old") == 0
+    await watched.node.commit_command(
+        delete_process=c.DeleteProcess(environment=ENVIRONMENT, process="old")
+    )
+    for _ in range(120):
+        watched.measures.update()
+    assert b'process="old"' not in watched.metrics.render()
+    assert watched.figure("accepted_total", process="orders") == 0

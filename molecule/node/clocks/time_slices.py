@@ -1,0 +1,16 @@
+"""Iterate over a long collection without blocking the event loop."""
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable
+from typing import Final, TypeVar
+
+_T = TypeVar("_T")
+_SLICE: Final = 200
+
+
+async def in_slices(items: Iterable[_T]) -> AsyncIterator[_T]:
+    """Yield the items, and let other tasks run regularly. The state may change in between."""
+    for count, item in enumerate(items, start=1):
+        yield item
+        if count % _SLICE == 0:
+            await asyncio.sleep(0)
