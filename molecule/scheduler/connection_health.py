@@ -8,7 +8,7 @@ node. A target that stops or starts for all nodes at once therefore changes no p
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -204,7 +204,7 @@ class ConnectionHealth:
         return routes
 
     def plan(
-        self, state: ClusterState, triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]
+        self, state: ClusterState, triggers: Mapping[NodeId, Iterable[p.Heartbeat.HeldTrigger]]
     ) -> list[PlannedCommand]:
         """Return the commands that record verdicts or move triggers. Call `due_tests` first.
 
@@ -229,12 +229,12 @@ class ConnectionHealth:
                     yield PlannedCommand(command, "connection_reach")
 
     def _trigger_moves(
-        self, state: ClusterState, triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]
+        self, state: ClusterState, triggers: Mapping[NodeId, Iterable[p.Heartbeat.HeldTrigger]]
     ) -> Iterator[PlannedCommand]:
         if not self._evidence:
             self._displaced.clear()
             return
-        running = Counter(trigger.node for trigger in state.triggers.values())
+        running = trigger_placement.count_by_node(state)
         for held in (each for node in sorted(triggers) for each in triggers[node]):
             name = (held.environment, ProcessName(held.process))
             trigger = state.triggers.get(name)

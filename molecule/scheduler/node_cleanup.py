@@ -27,7 +27,6 @@ def plan_removals(state: ClusterState, *, time_ms: int, kept_ms: int) -> Iterato
         # A finished execution may still be running there. The state machine would reject the
         # command in every pass.
         straggler_nodes = (straggler.node for straggler in state.stragglers.values())
-        trigger_nodes = (trigger.node for trigger in state.triggers.values())
-        if node.id in {*straggler_nodes, *trigger_nodes}:
+        if node.id in {*straggler_nodes, *state.trigger_index.by_node}:
             continue
         yield wire.ForgetNode(node=node.id, actor=wire.Actor(kind="node", name=state.leader))

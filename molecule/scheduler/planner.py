@@ -178,7 +178,11 @@ def _placement_commands(
 ) -> Iterator[PlannedCommand]:
     """Yield the commands that assign triggers and executions to nodes."""
     for command in trigger_placement.plan_triggers(
-        state, liveness, now_ms=moment.now_ms, timing=timing
+        state,
+        liveness,
+        now_ms=moment.now_ms,
+        timing=timing,
+        count_max=limits.plan_commands_per_round_max,
     ):
         yield PlannedCommand(wire.Command(version=VERSION, assign_trigger=command), command.reason)
     yield from _assignments(state, selector, moment, limits=limits)

@@ -16,30 +16,36 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def plan_triggers(
-    state: ClusterState, liveness: Liveness, *, now_ms: int, timing: Timing
+    state: ClusterState,
+    liveness: Liveness,
+    *,
+    now_ms: int,
+    timing: Timing,
+    count_max: int | None = None,
 ) -> list[wire.AssignTrigger]:
-    """Assign each unplaced trigger to the eligible node with the fewest triggers.
+    """Assign up to `count_max` unplaced triggers, each to the eligible node with the fewest.
 
     Ties go to the node with the fewest executions.
     """
-    if state.controls.maintenance is not None:
+    if state.controls.maintenance is not None or not state.trigger_index.unassigned:
         return []
     usable = [
         node
         for name, node in sorted(state.nodes.items())
         if node.is_schedulable and not is_suspect(liveness, name, now_ms=now_ms, timing=timing)
     ]
-    running = Counter(trigger.node for trigger in state.triggers.values())
-    planned = []
-    for name in sorted(state.deployments):
+    running = count_by_node(state)
+    local = set(filter(state.runs_here, state.environments))
+    paused = state.controls.triggers
+    waiting = (name for name in state.trigger_index.unassigned if name[0] in local)
+    planned: list[wire.AssignTrigger] = []
+    for name in sorted(name for name in waiting if name not in paused):
+        if len(planned) == count_max:
+            break
         deployment = state.deployments[name]
+        if deployment.held is not None:
+            continue
         version = state.versions[deployment.process, deployment.version]
-        if name in state.triggers or not deployment.trigger_on or not version.has_trigger:
-            continue
-        if deployment.held is not None or name in state.controls.triggers:
-            continue
-        if not state.runs_here(deployment.environment):
-            continue
         node = choose(state, deployment.environment, version, usable, running)
         if node is None:
             continue
@@ -55,6 +61,11 @@ def plan_triggers(
             )
         )
     return planned
+
+
+def count_by_node(state: ClusterState) -> Counter[NodeId]:
+    """Return the number of triggers on each node."""
+    return Counter({node: len(held) for node, held in state.trigger_index.by_node.items()})
 
 
 def choose(

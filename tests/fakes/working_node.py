@@ -11,7 +11,6 @@ from molecule.node.leader import assignment_messages
 from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
@@ -85,10 +84,10 @@ class WorkingNode:
         owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
         assignment = c.AssignTrigger(epoch=state.epoch, environment="dev", process="job", **owner)
         await node.commit_command(assign_trigger=assignment)
-        (message,) = assignment_messages.trigger_messages(state.nodes["n1"], state, p.Heartbeat())
-        await self._send_packages(w.ToWorker(run_trigger=message.run_trigger))
+        order = assignment_messages.trigger_message(state, state.triggers["dev", "job"])
+        await self._send_packages(w.ToWorker(run_trigger=order))
         with contextlib.suppress(OwnerDied):
-            await _FewPolls(message.run_trigger, self._services(message.run_trigger))._run_once()
+            await _FewPolls(order, self._services(order))._run_once()
 
     async def retry(self, execution):
         return await self._submit(d.SubmitRequest(retry_of=execution))

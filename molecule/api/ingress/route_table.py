@@ -5,7 +5,7 @@ miss triggers a read of everything committed by then.
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -52,6 +52,30 @@ class ListenerRoute:
     """Identifies the site's routes at the time when this one was read."""
 
 
+class _RouteIndex:
+    """The routes by path, so that a request is compared only with those that may match."""
+
+    def __init__(self, routes: Sequence[ListenerRoute] = (), revision: str = "") -> None:
+        self.revision = revision
+        self._routes: dict[tuple[str, ...], list[ListenerRoute]] = {}
+        self._shapes: dict[int, dict[tuple[bool, ...], None]] = {}
+        """For each number of segments, the combinations of segments that are parameters."""
+        for route in routes:
+            shape = http_path.precedence(route.path)
+            self._shapes.setdefault(len(shape), {})[shape] = None
+            key = _literals(route.environment, route.path[1:].split("/"), shape)
+            self._routes.setdefault(key, []).append(route)
+
+    def candidates(self, environment: str, segments: Sequence[str]) -> Iterator[ListenerRoute]:
+        for shape in self._shapes.get(len(segments), ()):
+            yield from self._routes.get(_literals(environment, segments, shape), ())
+
+
+def _literals(environment: str, segments: Sequence[str], shape: Sequence[bool]) -> tuple[str, ...]:
+    pairs = zip(segments, shape, strict=True)
+    return (environment, *("" if is_parameter else segment for segment, is_parameter in pairs))
+
+
 class RouteTable:
     """A gateway's cache of the routes of its own cluster, or of one site."""
 
@@ -62,7 +86,7 @@ class RouteTable:
         self._node_client = node_client
         self._limits = limits
         self._retry_timing = retry_timing
-        self._routes: list[ListenerRoute] = []
+        self._routes = _RouteIndex()
         self._requested_s: float | None = None
         """The time when the cached routes were requested."""
         self._fresh_s: float | None = None
@@ -122,8 +146,7 @@ class RouteTable:
         environment, *rest = parts
         matched = (
             (route, http_path.match(route.path, rest))
-            for route in self._routes
-            if route.environment == environment
+            for route in self._routes.candidates(environment, rest)
         )
         return [(route, match) for route, match in matched if match is not None]
 
@@ -154,9 +177,12 @@ class RouteTable:
             if self._fresh_s == fresh_s:  # Otherwise, a fresh read finished meanwhile.
                 self._routes, self._requested_s = routes, requested_s
 
-    async def _read(self, arrived_s: float, *, fresh: bool) -> list[ListenerRoute]:
+    async def _read(self, arrived_s: float, *, fresh: bool) -> _RouteIndex:
         read_request = build_read_request(LIST_LISTENERS, fresh=fresh)
         read_request.credentials.site = self._site
+        known = self._routes
+        if known.revision:
+            read_request.query["revision"] = known.revision
         # Time spent waiting for the lock counts towards the deadline.
         until_s = arrived_s + self._limits.gateway_wait_for_leader_ms / 1000
         pending = retry.call_with_retries(
@@ -166,11 +192,14 @@ class RouteTable:
         )
         reply = await with_definite_errors(pending)
         view = orjson.loads(reply.json)
+        if view.get("revision") == known.revision:
+            return known
         has_sign_in, tag = view.get("has_sign_in", True), view.get("tag", "")
-        return [
+        routes = [
             ListenerRoute(**item, has_sign_in=has_sign_in, site=self._site, routes_tag=tag)
             for item in view["items"]
         ]
+        return _RouteIndex(routes, view.get("revision", ""))
 
 
 class SiteRouteTables:

@@ -13,7 +13,7 @@ from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.reporting import failover_tracking
-from molecule.cluster.rules.scheduling import quotas, run_queues
+from molecule.cluster.rules.scheduling import quotas, run_queues, trigger_index
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records import retention_policy
@@ -328,6 +328,8 @@ def _check_retention(state: ClusterState) -> Iterator[str]:
     for name, before_ms in state.horizons.items():
         if before_ms > state.time_ms:
             yield f"the retention cutoff of {name} is ahead of cluster time"
+    if state.trigger_index != trigger_index.build(state):
+        yield "the triggers and their index differ"
     if state.routes != listener_routes.build_index(state):
         yield "the enabled listeners and their index differ"
     for deployment in state.deployments.values():

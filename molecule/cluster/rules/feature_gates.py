@@ -58,6 +58,7 @@ FIELDS: Final[dict[str, int]] = {
     "VersionOptions.pure": 7,
     "VersionOptions.fast_failover": 7,
     "PutEnvironment.drivers": 7,
+    "PutEnvironment.unaffected": 10,
     "Listener.body": 7,
     "Listener.via_hub": 7,
     "AdmitNode.certificate_from_ms": 7,

@@ -15,7 +15,7 @@ from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.data import item_queues, retention
 from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.reporting import audit_log
-from molecule.cluster.rules.scheduling import connection_gates, run_queues
+from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
 from molecule.cluster.snapshot import (
     access_rows,
     alert_rows,
@@ -369,6 +369,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
     override_rows.rebuild_indexes(state)
     queue_rows.rebuild_indexes(state)
     state.subscribers = completion_events.build_index(state)
+    state.trigger_index = trigger_index.build(state)
     state.routes = listener_routes.build_index(state)
     executions = sorted(state.executions.values(), key=lambda candidate: candidate.accepted_serial)
     # Rows are unordered, but search pagination relies on the table being in acceptance order.

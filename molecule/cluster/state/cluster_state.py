@@ -301,6 +301,16 @@ class TriggerAssignment:
 
 
 @dataclass(slots=True)
+class TriggerIndex:
+    """The trigger assignments by fencing token and by node, and the triggers that have none."""
+
+    by_token: dict[int, TriggerAssignment] = field(default_factory=dict)
+    by_node: dict[NodeId, dict[DeploymentName, TriggerAssignment]] = field(default_factory=dict)
+    unassigned: dict[DeploymentName, None] = field(default_factory=dict)
+    """The enabled triggers without a node, including those that are paused or held."""
+
+
+@dataclass(slots=True)
 class Group:
     """The executions created by one trigger event. Only the state machine changes it."""
 
@@ -486,6 +496,7 @@ class ClusterState:
     """Subscribers of each process, as computed by `subscriptions.build_index`."""
     routes: dict[tuple[str, str, str], ProcessName] = field(default_factory=dict)
     """The process with the enabled listener for each environment, method and path pattern."""
+    trigger_index: TriggerIndex = field(default_factory=TriggerIndex)
     item_queues: dict[QueueName, ItemQueue] = field(default_factory=dict)
     item_keys: dict[tuple[str, ItemKey], dict[str, int]] = field(default_factory=dict)
     """By environment and ordering key, how many unfinished executions each process has for items

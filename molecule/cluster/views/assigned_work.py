@@ -65,13 +65,18 @@ def may_read_group(state: ClusterState, node: str, name: str) -> bool:
 
     For a shared group, an execution in its environment is enough.
     """
-    if any(name.startswith(shared_group(work.environment, "")) for work in of_node(state, node)):
-        return True
-    environments = {trigger.environment for trigger in _triggers(state, node)}
+    for shared_in in state.environments:
+        if name.startswith(shared_group(shared_in, "")) and any(
+            work.environment == shared_in for work in of_node(state, node)
+        ):
+            return True
     if (queue := queue_names.parse_query_name(name)) is not None:
-        return queue[0] in environments
-    group = state.groups.get(GroupId(name))
-    return group is None or group.environment in environments
+        environment = queue[0]
+    elif (group := state.groups.get(GroupId(name))) is not None:
+        environment = group.environment
+    else:
+        return True
+    return any(trigger.environment == environment for trigger in _triggers(state, node))
 
 
 def acts_for_other_work(state: ClusterState, node: str, command: c.Command) -> bool:
@@ -86,7 +91,8 @@ def acts_for_other_work(state: ClusterState, node: str, command: c.Command) -> b
         leaves = kind == "dispatch_execution" and body.submission.environment != record.environment
         return leaves or record.node not in (node, NO_NODE)
     if token := getattr(body, "trigger_token", 0):
-        return any(held.token == token and held.node != node for held in state.triggers.values())
+        held = state.trigger_index.by_token.get(token)
+        return held is not None and held.node != node
     return kind == "submit_execution"
 
 
@@ -96,7 +102,7 @@ def _executions(state: ClusterState, node: str) -> Iterator[Execution]:
 
 
 def _triggers(state: ClusterState, node: str) -> Iterator[TriggerAssignment]:
-    return (trigger for trigger in state.triggers.values() if trigger.node == node)
+    return iter(state.trigger_index.by_node.get(NodeId(node), {}).values())
 
 
 def _key_sets(state: ClusterState, node: str) -> Iterator[KeySet]:

@@ -20,7 +20,7 @@ from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionSta
 
 def is_drained(state: ClusterState, node: Node) -> bool:
     """Return whether a draining node has no executions or triggers left."""
-    has_trigger = any(trigger.node == node.id for trigger in state.triggers.values())
+    has_trigger = node.id in state.trigger_index.by_node
     return node.is_draining and not node.held and not has_trigger
 
 
@@ -47,7 +47,7 @@ def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
         "zone": node.zone,
         "slots": node.slots,
         "held": len(node.held),
-        "triggers": sum(trigger.node == node.id for trigger in state.triggers.values()),
+        "triggers": len(state.trigger_index.by_node.get(node.id, ())),
         "rpc_address": node.rpc_address,
         "http_address": node.http_address,
         "software": feature_gates.version_of(node.software),

@@ -67,6 +67,7 @@ class AgentCore:
     def heartbeat(self, *, now_us: int, slots: int, wall_clock_ms: int) -> p.Heartbeat:
         """Return the next heartbeat. The lease that it renews is counted from `now_us`."""
         self._number += 1
+        self.triggers.changes.heartbeat_sent(self._number)
         self._sent[self._number] = now_us
         while len(self._sent) > self._heartbeats_max:
             self._sent.popitem(last=False)
@@ -81,6 +82,7 @@ class AgentCore:
                 for execution, held in self.held.items()
             ],
             triggers=self.triggers.heartbeat_entries(),
+            triggers_since=self.triggers.changes.confirmed,
             wall_clock_ms=wall_clock_ms,
             worker_start_error=self.pool.start_error or self.pool.starvation(now_us=now_us),
             suspected_connections=sorted({name for slot in self.pool for name in slot.suspected}),
@@ -118,6 +120,7 @@ class AgentCore:
         if sent_us is None or reply.epoch < self.epoch:
             return False
         self.epoch = reply.epoch
+        self.triggers.changes.handle_reply(reply)
         self.cluster_disk_level = (reply.headroom_level, reply.fullest_node)
         out.cluster_time = (reply.cluster_time_ms, sent_us)
         if reply.superseded:

@@ -285,6 +285,7 @@ class Agent:
             pause_s = _RETRY_S if self._leader_changed.is_set() else min(pause_s * 2, _RETRY_MAX_S)
 
     async def _send_heartbeats(self, session: LeaderSession) -> None:
+        self.core.triggers.changes.session_opened()
         while True:
             self._heartbeat_now.clear()
             heartbeat = self.core.heartbeat(

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from molecule.node.agent.assignments import AgentOutbox
+from molecule.node.agent.trigger_changes import TriggerChanges, TriggerName
 from molecule.node.agent.worker_pool import WorkerPool
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -25,6 +26,8 @@ class AssignedTrigger:
     worker: str | None = None
     health: w.TriggerHealth | None = None
     """The health last reported for this assignment, by any worker that has run it."""
+    own_failures: int = 0
+    """The failures in that report, which do not include deaths."""
     deaths: int = 0
     """The number of its workers that died in a row."""
     death_error: str = ""
@@ -45,7 +48,12 @@ class TriggerAssignments:
 
     def __init__(self, pool: WorkerPool) -> None:
         self._pool = pool
-        self._held: dict[tuple[str, str], AssignedTrigger] = {}
+        self._held: dict[TriggerName, AssignedTrigger] = {}
+        self._waiting: dict[TriggerName, AssignedTrigger] = {}
+        """The triggers without a worker."""
+        self._restarted: dict[TriggerName, AssignedTrigger] = {}
+        """The triggers whose worker died recently."""
+        self.changes = TriggerChanges()
 
     def __len__(self) -> int:
         return len(self._held)
@@ -62,7 +70,9 @@ class TriggerAssignments:
             if held.run.token >= run.token:
                 return
             self._stop(held, out)
-        self._held[run.environment, run.process] = AssignedTrigger(run)
+        name = (run.environment, run.process)
+        self._held[name] = self._waiting[name] = AssignedTrigger(run)
+        self.changes.add(name)
 
     def unassign(self, stop: w.StopTrigger, out: AgentOutbox) -> None:
         """Stop a trigger that the leader has unassigned from this node."""
@@ -76,23 +86,31 @@ class TriggerAssignments:
             self._stop(held, out)
 
     def _stop(self, held: AssignedTrigger, out: AgentOutbox) -> None:
-        del self._held[held.run.environment, held.run.process]
+        self._remove((held.run.environment, held.run.process))
         if held.worker is not None and self._pool.get(held.worker) is not None:
             stop = w.StopTrigger(
                 environment=held.run.environment, process=held.run.process, token=held.run.token
             )
             out.to_workers.append((held.worker, w.ToWorker(stop_trigger=stop)))
 
+    def _remove(self, name: TriggerName) -> None:
+        del self._held[name]
+        self._waiting.pop(name, None)
+        self._restarted.pop(name, None)
+        self.changes.add(name)
+
     def undelivered(self, run: w.RunTrigger) -> None:
         """Drop a trigger whose run message never reached a worker."""
         held = self.run_message(run.environment, run.process)
         if held is not None and held.token == run.token:
-            del self._held[run.environment, run.process]
+            self._remove((run.environment, run.process))
 
     def worker_died(self, worker: str, cause: str, *, time_ms: int) -> None:
         """Mark the triggers of a dead worker as waiting for another worker."""
-        for held in self._held.values():
+        for name, held in self._held.items():
             if held.worker == worker:
+                self._waiting[name] = self._restarted[name] = held
+                self.changes.add(name)
                 held.worker = None
                 held.deaths, held.died_at_ms = held.deaths + 1, time_ms
                 held.death_error = f"{held.deaths} workers in a row died; the last: {cause}"
@@ -100,16 +118,18 @@ class TriggerAssignments:
 
     def place_waiting(self, out: AgentOutbox) -> None:
         """Give each trigger without a worker to a ready shared worker."""
-        for held in self._held.values():
-            slot = self._pool.choose(("", 0), alone=False) if held.worker is None else None
-            if slot is not None:
-                held.worker = slot.worker
-                out.to_workers.append((slot.worker, w.ToWorker(run_trigger=held.run)))
+        slot = self._pool.choose(("", 0), alone=False) if self._waiting else None
+        if slot is None:
+            return
+        for held in self._waiting.values():
+            held.worker = slot.worker
+            out.to_workers.append((slot.worker, w.ToWorker(run_trigger=held.run)))
+        self._waiting.clear()
 
     def record_health(
         self, worker: str, statuses: Iterable[w.TriggerStatus], *, time_ms: int
     ) -> None:
-        """Record the health that a worker reports for its triggers.
+        """Record the health that a worker reports for its changed triggers.
 
         The last success, error and gap are carried over, because a new worker does not know them.
         """
@@ -117,7 +137,8 @@ class TriggerAssignments:
             held = self._held.get((status.environment, status.process))
             if held is None or (held.worker, held.run.token) != (worker, status.token):
                 continue
-            health, before = status.health, held.health or w.TriggerHealth()
+            health, before = w.TriggerHealth(), held.health or w.TriggerHealth()
+            health.CopyFrom(status.health)  # A part would keep the whole status in memory.
             health.succeeded_at_ms = max(health.succeeded_at_ms, before.succeeded_at_ms)
             if health.HasField("poll_due_at_ms") and not health.poll_due_at_ms:
                 health.poll_due_at_ms = before.poll_due_at_ms
@@ -126,16 +147,28 @@ class TriggerAssignments:
             if not health.gap_at_ms:
                 health.gap_at_ms, health.gap = before.gap_at_ms, before.gap
                 health.gap_messages = before.gap_messages
-            held.health = health
-            if time_ms - held.died_at_ms >= _STABLE_MS:
-                held.deaths = 0
+            held.health, held.own_failures = health, health.failures
             held.show_deaths()
+            self.changes.add((status.environment, status.process))
+        self._forget_deaths(worker, time_ms=time_ms)
+
+    def _forget_deaths(self, worker: str, *, time_ms: int) -> None:
+        for name, held in list(self._restarted.items()):
+            if held.worker == worker and time_ms - held.died_at_ms >= _STABLE_MS:
+                del self._restarted[name]
+                held.deaths = 0
+                if held.health is not None:
+                    held.health.failures = held.own_failures
+                self.changes.add(name)
 
     def heartbeat_entries(self) -> list[p.Heartbeat.HeldTrigger]:
-        """Return the triggers as they are listed in a heartbeat."""
-        return [
-            p.Heartbeat.HeldTrigger(
-                environment=environment, process=process, token=held.run.token, health=held.health
-            )
-            for (environment, process), held in self._held.items()
-        ]
+        """Return the triggers that the next heartbeat lists."""
+        names = self.changes.pending if self.changes.confirmed else self._held
+        return [self._entry(name) for name in names]
+
+    def _entry(self, name: TriggerName) -> p.Heartbeat.HeldTrigger:
+        held = self._held.get(name)
+        token, health = (0, None) if held is None else (held.run.token, held.health)
+        return p.Heartbeat.HeldTrigger(
+            environment=name[0], process=name[1], token=token, health=health
+        )

@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment, Node,
 from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
 from molecule.model.naming import completion_signals
-from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.version_traits import SCHEDULED
 from molecule.node.backup.ledger import ERASURE_KIND
@@ -282,7 +282,8 @@ def trigger_activated_at_ms(state: ClusterState, deployment: Deployment) -> int:
     return max(since_ms, deployment.trigger_since_ms)
 
 
-def _trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTrigger:
+def trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTrigger:
+    """Return the message with which a worker starts a trigger."""
     environment = state.environments.get(assigned.environment)
     deployment = state.deployments[assigned.environment, assigned.process]
     return w.RunTrigger(
@@ -295,25 +296,6 @@ def _trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunT
         activated_at_ms=trigger_activated_at_ms(state, deployment),
         credentials_version=state.credentials_version,
     )
-
-
-def trigger_messages(
-    node: Node, state: ClusterState, heartbeat: p.Heartbeat
-) -> Iterator[p.ToAgent]:
-    """Yield the starts and stops that align the node's triggers with its assignments."""
-    held = {(trigger.environment, trigger.process): trigger.token for trigger in heartbeat.triggers}
-    for name, assigned in state.triggers.items():
-        is_assigned_here = assigned.node == node.id and assigned.incarnation == node.incarnation
-        if is_assigned_here and held.get(name) != assigned.token:
-            yield p.ToAgent(run_trigger=_trigger_message(state, assigned))
-    for trigger in heartbeat.triggers:
-        current = state.triggers.get((trigger.environment, ProcessName(trigger.process)))
-        if current is None or current.token != trigger.token or current.node != node.id:
-            yield p.ToAgent(
-                stop_trigger=w.StopTrigger(
-                    environment=trigger.environment, process=trigger.process, token=trigger.token
-                )
-            )
 
 
 def erasure_serial(state: ClusterState) -> int:

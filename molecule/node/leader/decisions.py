@@ -7,7 +7,7 @@ Invariant: no message is essential. If one is lost, the comparison with the node
 repairs the difference.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -26,6 +26,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.model.settings.storage_settings import Headroom
 from molecule.node.leader import assignment_messages
+from molecule.node.leader.reported_triggers import ReportedTriggers
 from molecule.scheduler import disk_pressure, node_health
 from molecule.scheduler.connection_health import ConnectionHealth
 from molecule.scheduler.liveness import Liveness
@@ -95,8 +96,8 @@ class LeaderCore:
         """The latest disk report of each node in this leadership. A missing report counts as an
         invalid one.
         """
-        self.triggers: dict[NodeId, Sequence[p.Heartbeat.HeldTrigger]] = {}
-        """The triggers that each node listed in its latest heartbeat."""
+        self.triggers: dict[NodeId, ReportedTriggers] = {}
+        """The triggers that each node has reported in its heartbeats."""
         self._voters = voters
         self.health = node_health.NodeHealth(
             self._headroom, clock_offset_ms_max=(limits or Limits()).clock_offset_ms_max
@@ -210,12 +211,14 @@ class LeaderCore:
         answer = HeartbeatResponse([p.ToAgent(heartbeat=reply)], [])
         if record is None or not is_current:
             return answer
-        self.triggers[node] = heartbeat.triggers
         if is_renewed:
             self.liveness.record_heartbeat(record.id, record.incarnation, now_ms=at_us // 1000)
         self._leased[record.id] = record.incarnation
         answer.messages.extend(assignment_messages.stop_messages(record, state, heartbeat))
-        answer.messages.extend(assignment_messages.trigger_messages(record, state, heartbeat))
+        triggers = self.triggers.setdefault(node, ReportedTriggers())
+        if triggers.record(state, record, heartbeat):
+            answer.messages[0].heartbeat.knows_triggers = True
+            answer.messages.extend(triggers.messages(state, record))
         for execution in assignment_messages.missing_executions(record, state, heartbeat):
             if not self._is_in_flight(execution, at_us=at_us):
                 answer.deliver.append(Delivery(execution.id, execution.token))
@@ -261,6 +264,8 @@ class LeaderCore:
                 self._declared_lost.pop(node, None)
                 self.reachability.forget(node)
                 self.health.forget(node)
+        for reported in self.triggers.values() if changes.triggers else ():
+            reported.mark_changed(changes.triggers)
         for name in changes.frozen:
             effects.stops.extend(_release_frozen(state, name))
         for transition in changes.transitions:

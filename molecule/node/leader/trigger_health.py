@@ -6,7 +6,7 @@ Invariant: a report whose fencing token differs from the one in the state belong
 assignment and is ignored.
 """
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
@@ -66,8 +66,8 @@ class TriggerHealthClient:
             return None
 
 
-def health_reply(triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]) -> p.TriggersReply:
-    """Return the trigger health from each node's latest heartbeat as a reply message."""
+def health_reply(triggers: Mapping[NodeId, Iterable[p.Heartbeat.HeldTrigger]]) -> p.TriggersReply:
+    """Return the trigger health that the nodes reported as a reply message."""
     reply = p.TriggersReply()
     for node, held in triggers.items():
         for trigger in held:

@@ -15,7 +15,6 @@ from typing import Any
 import orjson
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import listener_routes
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown, Unavailable
 from molecule.model.operations.base import SIGNED_IN, Operation
@@ -40,6 +39,7 @@ from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.operation_handlers import View
 from molecule.node.queries.change_feed import ChangeFeed
+from molecule.node.queries.listener_table import ListenerTable
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.replica import Replica
@@ -79,6 +79,8 @@ class GatewayService:
         self.notifier, self._bulk_runner = notifier, bulk_runner
         self._change_feed = ChangeFeed(state=lambda: replica.state)
         replica.add_listener(self._change_feed.observe)
+        self._listeners = ListenerTable(lambda: replica.state)
+        replica.add_listener(self._listeners.observe)
 
     async def run(self) -> None:
         """Run the background tasks and, on the leader, process bulk actions and notifications."""
@@ -173,9 +175,10 @@ class GatewayService:
                 # caller.
                 if request.fresh:
                     await self._catch_up()
-                listener_views = listener_routes.gateway_views(self._replica.state)
-                table = {"items": listener_views, "has_sign_in": self._authenticator.has_sign_in()}
-                return d.ReadReply(json=orjson.dumps(table))
+                table = self._listeners.read(
+                    request.query.get("revision", ""), has_sign_in=self._authenticator.has_sign_in()
+                )
+                return d.ReadReply(json=table)
         operation = self._queries.operation(request.resource)
         call = ApiCall(operation, request.id, dict(request.query), request.credentials)
         reply = d.ReadReply()

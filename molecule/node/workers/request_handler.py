@@ -158,15 +158,17 @@ class WorkerStateReader:
 
     def _backlog(self, token: int, queued_max: int) -> w.GroupState:
         state = self._state()
-        for name, trigger in state.triggers.items():
-            if trigger.token == token:
-                running, queued = process_backlog.backlog_of(state, name, queued_max=queued_max)
-                return w.GroupState(running=running, queued=queued)
-        return w.GroupState()
+        trigger = state.trigger_index.by_token.get(token)
+        if trigger is None:
+            return w.GroupState()
+        name = (trigger.environment, trigger.process)
+        running, queued = process_backlog.backlog_of(state, name, queued_max=queued_max)
+        return w.GroupState(running=running, queued=queued)
 
     def _queue(self, name: QueueName, token: int) -> w.GroupState:
         state = self._state()
-        trigger = next((one.process for one in state.triggers.values() if one.token == token), None)
+        assigned = state.trigger_index.by_token.get(token)
+        trigger = assigned.process if assigned is not None else None
         available = item_queues.available(
             state, name, count=_RESPONSE_ITEMS_MAX, bytes_max=_RESPONSE_BYTES_MAX, trigger=trigger
         )

@@ -83,7 +83,7 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
                 else _wait_reason(state, execution.environment, version, others),
             )
         )
-    running = Counter(trigger.node for trigger in state.triggers.values())
+    running = trigger_placement.count_by_node(state)
     usable = [other for other in others if other.is_schedulable]
     for name in sorted(state.triggers):
         trigger = state.triggers[name]

@@ -2084,6 +2084,7 @@ class PutEnvironment(_message.Message):
     DIGEST_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
     DRIVERS_FIELD_NUMBER: _builtins.int
+    UNAFFECTED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     digest: _builtins.str
     @_builtins.property
@@ -2096,6 +2097,10 @@ class PutEnvironment(_message.Message):
     def drivers(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
         """The extra that each database connection needs."""
 
+    @_builtins.property
+    def unaffected(self) -> Global___UnaffectedTriggers:
+        """Absent: all triggers of the environment restart."""
+
     def __init__(
         self,
         *,
@@ -2104,10 +2109,11 @@ class PutEnvironment(_message.Message):
         digest: _builtins.str = ...,
         actor: Global___Actor | None = ...,
         drivers: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        unaffected: Global___UnaffectedTriggers | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "settings", b"settings"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "settings", b"settings", "unaffected", b"unaffected"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "environment", b"environment", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "environment", b"environment", "settings", b"settings", "unaffected", b"unaffected"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

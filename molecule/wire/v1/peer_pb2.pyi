@@ -640,6 +640,7 @@ class Heartbeat(_message.Message):
     SLOTS_FREE_FIELD_NUMBER: _builtins.int
     HELD_FIELD_NUMBER: _builtins.int
     TRIGGERS_FIELD_NUMBER: _builtins.int
+    TRIGGERS_SINCE_FIELD_NUMBER: _builtins.int
     WALL_CLOCK_MS_FIELD_NUMBER: _builtins.int
     HEARD_FIELD_NUMBER: _builtins.int
     DISK_FIELD_NUMBER: _builtins.int
@@ -653,6 +654,10 @@ class Heartbeat(_message.Message):
     incarnation: _builtins.int
     """0: not registered yet."""
     slots_free: _builtins.int
+    triggers_since: _builtins.int
+    """If set, `triggers` has only the changes since the heartbeat with this number, and a token of 0
+    means that the trigger was stopped.
+    """
     wall_clock_ms: _builtins.int
     heard: _builtins.int
     """Highest number of a reply that the node received."""
@@ -691,6 +696,7 @@ class Heartbeat(_message.Message):
         slots_free: _builtins.int = ...,
         held: _abc.Iterable[Global___Heartbeat.Held] | None = ...,
         triggers: _abc.Iterable[Global___Heartbeat.HeldTrigger] | None = ...,
+        triggers_since: _builtins.int = ...,
         wall_clock_ms: _builtins.int = ...,
         heard: _builtins.int | None = ...,
         disk: Global___Heartbeat.Disk | None = ...,
@@ -702,7 +708,7 @@ class Heartbeat(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "measured", b"measured"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "slots_free", b"slots_free", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "slots_free", b"slots_free", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "triggers_since", b"triggers_since", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__heard: _TypeAlias = _typing.Literal["heard"]  # noqa: Y015
     _WhichOneofArgType__heard: _TypeAlias = _typing.Literal["_heard", b"_heard"]  # noqa: Y015
@@ -798,6 +804,7 @@ class HeartbeatReply(_message.Message):
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
     IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
+    KNOWS_TRIGGERS_FIELD_NUMBER: _builtins.int
     UNHEALTHY_FIELD_NUMBER: _builtins.int
     ROUTES_FIELD_NUMBER: _builtins.int
     standby: _builtins.bool
@@ -821,6 +828,8 @@ class HeartbeatReply(_message.Message):
     drain_left_ms: _builtins.int
     """Time left for executions to reach a safe stopping point."""
     is_encrypted_at_rest: _builtins.bool
+    knows_triggers: _builtins.bool
+    """Later heartbeats may name this one in `triggers_since`."""
     unhealthy: _builtins.str
     """If set, why the node is out of service. It must return its work."""
     @_builtins.property
@@ -852,12 +861,13 @@ class HeartbeatReply(_message.Message):
         log_levels: _abc.Iterable[_worker_pb2.LogLevel] | None = ...,
         outbound: _abc.Iterable[_worker_pb2.OutboundUpdate] | None = ...,
         is_encrypted_at_rest: _builtins.bool = ...,
+        knows_triggers: _builtins.bool = ...,
         unhealthy: _builtins.str = ...,
         routes: _worker_pb2.ConnectionRoutes | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "set_forward_ms", b"set_forward_ms", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "knows_triggers", b"knows_triggers", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "set_forward_ms", b"set_forward_ms", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -6,8 +6,7 @@ the state machine lacks. It names the version of every record that its decision 
 Invariant: all changes of a command are applied, or none.
 """
 
-from molecule.cluster.handlers.connections.credential_commands import restart_triggers
-from molecule.cluster.handlers.deployments.deployment_commands import actor_text
+from molecule.cluster.handlers.deployments.deployment_commands import actor_text, restart_triggers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes

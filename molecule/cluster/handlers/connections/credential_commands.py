@@ -7,7 +7,10 @@ deleted value can never be replayed as the latest.
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.handlers.deployments.deployment_commands import actor_text, unassign_trigger
+from molecule.cluster.handlers.deployments.deployment_commands import (
+    actor_text,
+    restart_triggers,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -124,25 +127,6 @@ def _store(
     changes.dirty.mark("credentials", join_row_key(name))
     state.credentials[name] = credential
     state.credentials_version += 1
-
-
-def restart_triggers(
-    state: ClusterState,
-    environment: str,
-    changes: Changes,
-    unaffected: wire.UnaffectedTriggers | None = None,
-) -> None:
-    """Restart the environment's triggers, because they keep their clients while they run.
-
-    A trigger in `unaffected` keeps running, unless its version or settings have changed since.
-    """
-    current = state.environments.get(environment)
-    kept = set()
-    if unaffected is not None and current and current.digest == unaffected.environment_digest:
-        kept = {(trigger.process, trigger.version) for trigger in unaffected.triggers}
-    for name, trigger in list(state.triggers.items()):
-        if name[0] == environment and (trigger.process, trigger.version) not in kept:
-            unassign_trigger(state, changes, name)
 
 
 def _is_key_id(text: str) -> bool:

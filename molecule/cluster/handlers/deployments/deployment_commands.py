@@ -13,7 +13,7 @@ from molecule.cluster.lifecycle import completion_events, deadline_breaches
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.executions import step_records
-from molecule.cluster.rules.scheduling import connection_gates, run_queues
+from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
 from molecule.cluster.rules.scheduling.overlap_policy import ON_PARK, OVERLAPS
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import (
@@ -158,6 +158,7 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
     if existing is not None and (existing.digest, existing.drivers) == (command.digest, drivers):
         return Applied(0, {"repeated": True})
 
+    restart_triggers(state, command.environment, changes, command.unaffected)
     owner = f"environment/{command.environment}"
     changes.dirty.mark("environments", command.environment)
     settings = document_refs.store_payload(
@@ -174,8 +175,6 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
         actor=actor_text(command.actor),
     )
     changes.deployments_changed = True
-    for name in [name for name in state.triggers if name[0] == command.environment]:
-        unassign_trigger(state, changes, name)
     return Applied()
 
 
@@ -242,6 +241,8 @@ def replace_deployment(state: ClusterState, deployment: Deployment, changes: Cha
     changes.deployments_changed = True
     if name in state.triggers:
         unassign_trigger(state, changes, name)
+    else:
+        trigger_index.update(state, name, None)
 
 
 def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
@@ -331,11 +332,30 @@ def _rollback_targets(
     return (outgoing, *current.former)[:FORMER_MAX]
 
 
+def restart_triggers(
+    state: ClusterState,
+    environment: str,
+    changes: Changes,
+    unaffected: wire.UnaffectedTriggers | None = None,
+) -> None:
+    """Restart the environment's triggers, because they keep their clients while they run.
+
+    A trigger in `unaffected` keeps running, unless its version or settings have changed since.
+    """
+    current = state.environments.get(environment)
+    kept = set()
+    if unaffected is not None and current and current.digest == unaffected.environment_digest:
+        kept = {(trigger.process, trigger.version) for trigger in unaffected.triggers}
+    for name, trigger in list(state.triggers.items()):
+        if name[0] == environment and (trigger.process, trigger.version) not in kept:
+            unassign_trigger(state, changes, name)
+
+
 def unassign_trigger(state: ClusterState, changes: Changes, name: tuple[str, ProcessName]) -> None:
     """Unassign a trigger; the planner assigns it again with a new fencing token."""
     changes.dirty.mark("triggers", "/".join(name))
     changes.triggers[name] = None
-    del state.triggers[name]
+    trigger_index.update(state, name, None)
 
 
 def actor_text(actor: wire.Actor) -> str:

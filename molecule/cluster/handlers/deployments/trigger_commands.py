@@ -12,7 +12,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import unassign_t
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.executions import fencing, step_records
-from molecule.cluster.rules.scheduling import placement
+from molecule.cluster.rules.scheduling import placement, trigger_index
 from molecule.cluster.state.cluster_state import ClusterState, Group, TriggerAssignment
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -56,7 +56,7 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
     changes.dirty.mark("triggers", "/".join(name))
     changes.triggers[name] = None
     state.token_last = Token(state.token_last + 1)
-    state.triggers[name] = TriggerAssignment(
+    assignment = TriggerAssignment(
         environment=command.environment,
         process=name[1],
         version=version.id,
@@ -65,6 +65,7 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
         token=state.token_last,
         assigned_at_ms=state.time_ms,
     )
+    trigger_index.update(state, name, assignment)
     return Applied(state.token_last)
 
 

@@ -100,7 +100,7 @@ def may_act(state: ClusterState, token: int) -> bool:
 
     A trigger with a stale token must not change its source, for example by moving files.
     """
-    return any(trigger.token == token for trigger in state.triggers.values())
+    return token in state.trigger_index.by_token
 
 
 def reject_stale(
