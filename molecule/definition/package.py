@@ -23,11 +23,12 @@ from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import guard_steps, message_batches
 from molecule.definition.process.checks import rate_limit_checks, volatile_checks
 from molecule.definition.process.default_order import default_order
-from molecule.definition.process.model import ProcessDefinition, TriggerNode
+from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.parser import parse_process
-from molecule.definition.process.subprocess_calls import CALLED_TRIGGER, ProcessIndex
+from molecule.definition.process.subprocess_calls import ProcessIndex
 from molecule.definition.resources import connection_fit, key_tables, route_checks
 from molecule.definition.resources import environment_codec as settings_of
+from molecule.definition.resources.build_records import BuildInputs, BuildRecord, Increment
 from molecule.definition.resources.build_results import (
     BuildResult,
     BuiltOptions,
@@ -49,7 +50,7 @@ from molecule.definition.resources.connection_and_environment_files import (
     resolve_connection,
 )
 from molecule.definition.resources.lookup_tables import read_table
-from molecule.definition.resources.process_settings import ProcessSettings
+from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.definition.resources.user_functions import by_precedence, files_of, read_functions
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings, did_you_mean
@@ -88,6 +89,7 @@ def build(
     deployed: Deployed | None = None,
     *,
     parsed: Mapping[str, ParsedProcess] | None = None,
+    increment: Increment | None = None,
 ) -> BuildResult:
     """Build every process in `processes/` for an environment, reporting all errors at once.
 
@@ -96,13 +98,14 @@ def build(
     With `deployed`, the files are laid over an environment. Only their own processes are built, and
     their environment file, which is then optional, adds to the stored settings.
 
-    The processes in `parsed`, from a `read` of the same files, are not checked again.
+    The processes in `parsed`, from a `read` of the same files, are not checked again. With
+    `increment`, the result omits the versions of unchanged processes.
     """
     builder = _Builder(files, environment, registry, limits, deployed=deployed)
     builder.parsed.update(parsed or {})
     settings = builder.environment()
     builder.load_shared_files()
-    versions = builder.versions(settings)
+    versions = builder.versions(settings, increment or Increment({}, len(files)))
     settings = preserve_literal_strings(
         settings, builder.connection_nodes, builder.connection_files
     )
@@ -186,8 +189,7 @@ def open_package(
     """Open a version for execution. Raises `InvalidProcess` if it does not fit the environment."""
     content = contents(package)
     if isinstance(environment_settings, ProcessSettings):
-        paths = (path for path in content["files"] if path.startswith("connections/"))
-        names = (PurePosixPath(path).stem for path in paths)
+        names = connections_in(content["files"])
         environment = environment_settings.of_process(content["process"], names)
     else:
         environment = settings_of.decode(environment_settings)
@@ -344,57 +346,69 @@ class _Builder:
                 self.warnings.remove(warning)
                 self.findings.append(warning)
 
-    def versions(self, environment: Environment) -> tuple[BuiltVersion, ...]:
+    def versions(self, environment: Environment, increment: Increment) -> tuple[BuiltVersion, ...]:
         versions: dict[str, BuiltVersion] = {}
         names: set[str] = set()
         checked = set(self._route_connections(environment))
         connections = self.connect(checked, environment)
-        triggers: list[TriggerNode] = []
-        for file in self.process_files:
-            definition = self.process(file)
+        for file, record, definition in self._records(environment, increment):
+            if record.process in names:
+                what = f"the process {record.process} is also defined in another file"
+                self.findings.append(Finding(file, 1, 1, "process", what))
+                continue
+            names.add(record.process)
+            increment.records[file] = record
+            if fresh := [name for name in record.connections if name not in checked]:
+                connections |= self.connect(fresh, environment)
+                checked.update(fresh)
             if definition is None:
                 continue
-            if definition.name in names:
-                duplicate = Finding(
-                    file,
-                    1,
-                    1,
-                    "process",
-                    f"the process {definition.name} is also defined in another file",
-                )
-                self.findings.append(duplicate)
-                continue
-            names.add(definition.name)
-            triggers.append(definition.trigger)
-            fresh = [name for name in definition.connections if name not in checked]
-            connections |= self.connect(fresh, environment)
             self.findings.extend(connection_fit.misfits(definition, connections))
-            checked.update(fresh)
             route_checks.check_route_references(definition, environment, self.findings)
             # The steps of a called process also appear in each of its callers.
             undeclared = key_tables.undeclared(definition, environment)
             self.findings.extend(finding for finding in undeclared if finding.file == file)
             # A called process is part of its callers and has no version of its own.
-            if definition.trigger.type != CALLED_TRIGGER:
+            if not record.is_called:
                 versions[definition.name] = self._build_version(file, definition, environment)
-        if self.deployed is None:
-            self._check_repository(environment, names, triggers, versions)
+            del self.parsed[file]  # A large repository would not fit in memory once compiled.
+        if self.deployed is None and not increment.is_partial:
+            self._check_repository(environment, increment.records)
         return tuple(versions[name] for name in sorted(versions))
 
+    def _records(
+        self, environment: Environment, increment: Increment
+    ) -> Iterator[tuple[str, BuildRecord, ProcessDefinition | None]]:
+        """Yield each valid process with its file. An unchanged one has no definition."""
+        stored = preserve_literal_strings(environment, self.connection_nodes, self.connection_files)
+        extensions = self.registry.extension_modules
+        inputs = BuildInputs(self.files, stored, self.named_connections, extensions)
+        built = 0
+        for file in self.process_files:
+            record, warned = increment.earlier.get(file), len(self.warnings)
+            if record is not None and record.digest == inputs.digest(record):
+                self.warnings += record.warnings
+                yield file, record, None
+            elif built >= increment.built_max and not self.findings:
+                increment.is_partial = True
+            elif (definition := self.process(file)) is not None:
+                built += 1
+                files = self.files_used(definition)
+                record = BuildRecord.of(definition, files, self.warnings[warned:])
+                record.digest = inputs.digest(record)
+                yield file, record, definition
+
     def _check_repository(
-        self,
-        environment: Environment,
-        names: Collection[str],
-        triggers: Iterable[TriggerNode],
-        versions: Mapping[str, BuiltVersion],
+        self, environment: Environment, records: Mapping[str, BuildRecord]
     ) -> None:
         """Report the errors that can be seen only if the files are a whole repository."""
+        versions = {record.process for record in records.values() if not record.is_called}
         if not versions and not self.findings:
-            what = "there are only called processes" if names else "there are no process files"
+            what = "there are only called processes" if records else "there are no process files"
             self.findings.append(
                 Finding("processes", 1, 1, "", f"nothing to deploy: {what} in this folder")
             )
-        self._check_subscriptions(triggers, versions)
+        self._check_subscriptions(records, versions)
         switches = {"triggers": environment.triggers} | {
             f"sites.{site}.triggers": overrides.get("triggers", {})
             for site, overrides in environment.sites.items()
@@ -418,17 +432,17 @@ class _Builder:
                 self.warnings.append(Finding(file, node.line, node.column, where, what, hint))
 
     def _check_subscriptions(
-        self, triggers: Iterable[TriggerNode], versions: Mapping[str, BuiltVersion]
+        self, records: Mapping[str, BuildRecord], versions: Collection[str]
     ) -> None:
         """Warn about triggers that subscribe to a process that this repository does not deploy."""
-        for trigger in triggers:
-            if trigger.hearing is not None and trigger.hearing.process not in versions:
+        for file, record in records.items():
+            if record.subscribes_to and record.subscribes_to not in versions:
                 what = (
-                    f"this repository has no process {trigger.hearing.process} that runs its own "
+                    f"this repository has no process {record.subscribes_to} that runs its own "
                     "executions, so the trigger fires only if it is deployed from elsewhere"
                 )
-                at = trigger.place
-                self.warnings.append(Finding(at.file, at.line, at.column, "trigger.process", what))
+                line, column = record.trigger_position
+                self.warnings.append(Finding(file, line, column, "trigger.process", what))
 
     def definitions(self) -> list[ProcessDefinition]:
         """Return all valid processes, including called ones."""

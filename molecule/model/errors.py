@@ -126,10 +126,9 @@ class LimitExceeded(InvalidInput):
     code = "limit_exceeded"
     http = 413
 
-    def __init__(self, *, limit: str, allowed: int, asked: int) -> None:
-        super().__init__(
-            f"{asked} exceeds the limit {limit} ({allowed})", limit=limit, allowed=allowed
-        )
+    def __init__(self, *, limit: str, allowed: int, asked: int, hint: str = "") -> None:
+        message = f"{asked} exceeds the limit {limit} ({allowed})"
+        super().__init__(f"{message}: {hint}" if hint else message, limit=limit, allowed=allowed)
 
 
 class Denied(MoleculeError):

@@ -6,6 +6,7 @@ whether it records documents. A change to anything else neither reopens it nor r
 
 import hashlib
 from collections.abc import Iterable
+from pathlib import PurePosixPath
 
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Environment
@@ -34,6 +35,11 @@ class ProcessSettings:
         """Return a digest that changes exactly when the result of `of_process` does."""
         own = self.of_process(process, sorted(connections))
         return _digest([self._shared_digest, own.connections, own.record_documents])
+
+
+def connections_in(paths: Iterable[str]) -> list[str]:
+    """Return the connections of a version, given the paths of the files in its package."""
+    return [PurePosixPath(path).stem for path in paths if path.startswith("connections/")]
 
 
 def _digest(value: object) -> str:

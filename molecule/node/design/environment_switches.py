@@ -77,8 +77,12 @@ class EnvironmentSwitches:
                 command=FINALIZE_COMMAND,
             )
         actor = protobuf_conversion.actor_to_wire(call.actor)
-        commands = [await settings_command(actor, call.name, settings, self.payloads)]
         current = await self.sources.settings(call.name)
+        commands = [
+            await settings_command(
+                self.state(), actor, call.name, settings, self.payloads, current=current
+            )
+        ]
         marks = drift.mark_settings(self.state(), call.name, current, settings)
         await drift.commit(self.records, call.actor, marks, within_s=call.within_s)
 

@@ -4,20 +4,21 @@ import hashlib
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from functools import partial
+from functools import lru_cache, partial
 from typing import Final
 
 import orjson
 
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
+from molecule.definition.resources.process_settings import ProcessSettings
 from molecule.model.errors import InvalidProcess, Unavailable
 from molecule.model.network.dependencies import Dependent, Endpoint, Listener
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.wire.v1 import worker_pb2 as w
 
-_CACHED_MAX: Final = 4_096
+_CACHED_MAX: Final = 32_768
 
 
 @dataclass(slots=True)
@@ -71,8 +72,9 @@ class InventoryReader:
         self, *, state: Callable[[], ClusterState], sources: SourceQueries, ask_worker: AskWorker
     ) -> None:
         self._state, self._sources, self._ask_worker = state, sources, ask_worker
+        self._decode = lru_cache(maxsize=1)(ProcessSettings)
         self._cache: OrderedDict[tuple[str, str], list[Dependent]] = OrderedDict()
-        """By settings digest and version. The routes have an empty version."""
+        """By the digest of the settings that it reads, and version. The routes have no version."""
 
     async def read(self, environments: Iterable[str]) -> Inventory:
         """Return the dependencies of the environments. Raises `Unavailable` without a worker."""
@@ -91,9 +93,11 @@ class InventoryReader:
                 state.versions[deployment.process, deployment.version]
                 for deployment in state.deployed_in(environment)
             ]
+            decoded = self._decode(settings)
             for version in sorted(versions, key=lambda each: each.process):
                 package = partial(self._sources.package, version)
-                found = await self._cached((digest, version.id), package, settings)
+                own = decoded.digest(version.process, (each.connection for each in version.gates))
+                found = await self._cached((own, version.id), package, settings)
                 if not found:
                     inventory.warnings.append(
                         f"{version.process} is left out, because this node cannot open it with "
@@ -111,7 +115,8 @@ class InventoryReader:
         async def package() -> bytes:
             return built.package
 
-        key = (hashlib.sha256(settings).hexdigest(), built.version)
+        connections = (gate.connection for gate in built.options.gates)
+        key = (self._decode(settings).digest(built.process, connections), built.version)
         found = await self._cached(key, package, settings)
         return [endpoint for process in found for endpoint in process.endpoints]
 

@@ -46,10 +46,10 @@ class PlanAdvisor:
         """Return the advice for the built processes. A failure to probe does not fail the plan."""
         if not self._settings.automatic_probes or not self._state().runs_here(environment):
             return []
+        settings = build.environment_settings
         try:
             needs = [
-                (built, await self._reader.of_build(built, build.environment_settings))
-                for built in build.versions
+                (built, await self._reader.of_build(built, settings)) for built in build.versions
             ]
             endpoints = list(dict.fromkeys(each for _, used in needs for each in used))
             # The permission to plan is not enough to make the nodes connect to any host.

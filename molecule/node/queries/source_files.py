@@ -1,7 +1,8 @@
 """Read back the source files of versions and environments, for plans, diffs and exports."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+import hashlib
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 import orjson
@@ -10,6 +11,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment, Versi
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export, stored_connections
+from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
@@ -20,10 +22,12 @@ from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
 from molecule.node.queries import version_origin
 from molecule.node.submission.submitter import AskWorker
+from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
 
 JsonObject = Mapping[str, Any]
 
+_DESTINATIONS_BYTES_MAX: Final = 16 * 1024 * 1024
 _LISTED_VERSIONS_MAX: Final = 12
 """How many recent versions are listed in the error for an unknown version."""
 
@@ -37,6 +41,8 @@ class SourceQueries:
         self._state = state
         self._read = read
         self._ask_worker = ask_worker
+        self._destinations: SizedCache[bytes, bytes] = SizedCache(_DESTINATIONS_BYTES_MAX)
+        """Lists of destinations as JSON, by a digest of what they were computed from."""
 
     async def package(self, version: Version) -> bytes:
         """Return the package of a stored version."""
@@ -53,6 +59,25 @@ class SourceQueries:
         settings = self._for_checks(settings)
         return await self._ask(w.DescribeVersion(package=package, environment_settings=settings))
 
+    async def destinations(self, packages: Iterable[bytes], settings: bytes) -> list[JsonObject]:
+        """Return `destinations` and `credential_uses` of `describe` for each package.
+
+        Without packages, the result describes only the notification routes.
+        """
+        routes = await self.describe(b"", settings)
+        decoded, results = ProcessSettings(self._for_checks(settings)), []
+        for package in packages:
+            content = orjson.loads(package)
+            own = decoded.digest(content["process"], connections_in(content["files"]))
+            key = hashlib.sha256(orjson.dumps([own, routes]) + package).digest()
+            if (encoded := self._destinations.get(key)) is None:
+                described = await self.describe(package, settings)
+                encoded = orjson.dumps({name: described[name] for name in routes})
+                if not described["fit"]["findings"]:
+                    self._destinations.put(key, encoded, len(key) + len(encoded))
+            results.append(orjson.loads(encoded))
+        return results or [routes]
+
     def _for_checks(self, settings: bytes) -> bytes:
         """Fill in the sites' values and addresses if the environment runs only at sites."""
         if b'"sites":' not in settings:
@@ -64,10 +89,14 @@ class SourceQueries:
 
     async def receivers(self, package: bytes, settings: bytes) -> list[tuple[str, JsonObject]]:
         """Have a worker list where a package may send data, or the routes if it is empty."""
-        request = w.DescribeVersion(
-            package=package, environment_settings=settings, receivers_only=True
-        )
-        return [(setting, used) for setting, used in (await self._ask(request))["receivers"]]
+        key = hashlib.sha256(settings + package).digest()
+        if (encoded := self._destinations.get(key)) is None:
+            request = w.DescribeVersion(
+                package=package, environment_settings=settings, receivers_only=True
+            )
+            encoded = orjson.dumps((await self._ask(request))["receivers"])
+            self._destinations.put(key, encoded, len(key) + len(encoded))
+        return [(setting, used) for setting, used in orjson.loads(encoded)]
 
     async def openapi(self, version: Version) -> JsonObject:
         """Have a worker describe a version's listener. The result is empty if it cannot."""

@@ -29,7 +29,7 @@ class Uses:
         with_routes: bool = True,
     ) -> Self:
         """Have a worker list the uses of these packages and of the notification routes."""
-        described = [await sources.describe(each, settings) for each in list(packages) or [b""]]
+        described = await sources.destinations(list(packages), settings)
         destinations = (
             (setting, Destination(**destination))
             for each in described

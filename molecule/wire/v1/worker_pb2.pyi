@@ -2189,7 +2189,12 @@ class BuildPackage(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     FILES_FIELD_NUMBER: _builtins.int
     DEPLOYED_FIELD_NUMBER: _builtins.int
+    BUILT_MAX_FIELD_NUMBER: _builtins.int
+    RECORDS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
+    built_max: _builtins.int
+    """If set, skip the processes that `records` shows to be unchanged, and build this many others."""
+    records: _builtins.bytes
     @_builtins.property
     def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]:
         """File contents by repository-relative path."""
@@ -2204,14 +2209,46 @@ class BuildPackage(_message.Message):
         environment: _builtins.str = ...,
         files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
         deployed: Global___Deployed | None = ...,
+        built_max: _builtins.int = ...,
+        records: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deployed", b"deployed"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["deployed", b"deployed", "environment", b"environment", "files", b"files"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["built_max", b"built_max", "deployed", b"deployed", "environment", b"environment", "files", b"files", "records", b"records"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___BuildPackage: _TypeAlias = BuildPackage  # noqa: Y015
+
+@_typing.final
+class BuildIncrement(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RECORDS_FIELD_NUMBER: _builtins.int
+    UNCHANGED_FIELD_NUMBER: _builtins.int
+    IS_PARTIAL_FIELD_NUMBER: _builtins.int
+    records: _builtins.bytes
+    """See molecule/definition/resources/build_records.py."""
+    is_partial: _builtins.bool
+    """Changed processes are left for another request."""
+    @_builtins.property
+    def unchanged(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The processes whose versions the reply omits."""
+
+    def __init__(
+        self,
+        *,
+        records: _builtins.bytes = ...,
+        unchanged: _abc.Iterable[_builtins.str] | None = ...,
+        is_partial: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["is_partial", b"is_partial", "records", b"records", "unchanged", b"unchanged"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___BuildIncrement: _TypeAlias = BuildIncrement  # noqa: Y015
 
 @_typing.final
 class DescribeVersion(_message.Message):
@@ -2495,6 +2532,7 @@ class WorkerReply(_message.Message):
     RUNNING_SINCE_MS_FIELD_NUMBER: _builtins.int
     DRY_RUN_FIELD_NUMBER: _builtins.int
     TESTED_FIELD_NUMBER: _builtins.int
+    INCREMENT_FIELD_NUMBER: _builtins.int
     DESIGN_FIELD_NUMBER: _builtins.int
     RESPONSE_FIELD_NUMBER: _builtins.int
     number: _builtins.int
@@ -2529,6 +2567,8 @@ class WorkerReply(_message.Message):
     @_builtins.property
     def tested(self) -> Global___ConnectionTested: ...
     @_builtins.property
+    def increment(self) -> Global___BuildIncrement: ...
+    @_builtins.property
     def response(self) -> _commands_pb2.HttpAnswer:
         """The response for a ListenerOutcome."""
 
@@ -2550,12 +2590,13 @@ class WorkerReply(_message.Message):
         running_since_ms: _builtins.int = ...,
         dry_run: _builtins.bytes = ...,
         tested: Global___ConnectionTested | None = ...,
+        increment: Global___BuildIncrement | None = ...,
         design: _builtins.bytes = ...,
         response: _commands_pb2.HttpAnswer | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["completed", b"completed", "response", b"response", "tested", b"tested", "volatile", b"volatile"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["completed", b"completed", "increment", b"increment", "response", b"response", "tested", b"tested", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "completed", b"completed", "description", b"description", "design", b"design", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "message", b"message", "number", b"number", "response", b"response", "running_since_ms", b"running_since_ms", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "completed", b"completed", "description", b"description", "design", b"design", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "increment", b"increment", "message", b"message", "number", b"number", "response", b"response", "running_since_ms", b"running_since_ms", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

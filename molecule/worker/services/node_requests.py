@@ -19,6 +19,7 @@ from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import deployment_destinations, version_description
 from molecule.definition import package as packages
+from molecule.definition.resources import build_records
 from molecule.definition.resources.build_results import BuildResult, BuiltOptions
 from molecule.engine.control import corrected_records, repair_profiles
 from molecule.engine.protocol.failures import escape_invalid
@@ -102,7 +103,20 @@ async def handle_request(
 
 def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.WorkerReply:
     files, deployed = dict(request.files), deployed_of(request)
-    return _build_reply(packages.build(files, request.environment, registry, limits, deployed))
+    if not request.built_max:
+        return _build_reply(packages.build(files, request.environment, registry, limits, deployed))
+    increment = build_records.Increment(build_records.decode(request.records), request.built_max)
+    built = packages.build(files, request.environment, registry, limits, increment=increment)
+    reply = _build_reply(built)
+    if not built.findings:
+        reply.increment.records = build_records.encode(increment.records)
+        reply.increment.is_partial = increment.is_partial
+        reply.increment.unchanged.extend(
+            record.process
+            for file, record in increment.records.items()
+            if record is increment.earlier.get(file) and not record.is_called
+        )
+    return reply
 
 
 def deployed_of(request: w.BuildPackage | w.DesignTask) -> packages.Deployed | None:

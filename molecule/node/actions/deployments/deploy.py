@@ -40,13 +40,16 @@ from molecule.node.access import apply_checks, site_attachment_records
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
     changed_defaults,
+    cluster_capacity,
     deploy_batches,
     drift,
     needed_connections,
     required_software,
     site_send_warnings,
+    unaffected_triggers,
     undeploy,
 )
+from molecule.node.actions.deployments.incremental_builds import IncrementalBuilds
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries import version_origin
@@ -94,6 +97,7 @@ class Deployer:
         self._payloads = payloads
         self._ask_worker = ask_worker
         self._limits = limits
+        self._builds = IncrementalBuilds(self._build_folder, limits)
 
     @handles_action(APPLY)
     async def _handle_apply(self, call: ActionCall[ApplyArguments]) -> View:
@@ -281,11 +285,10 @@ class Deployer:
             raise LimitExceeded(
                 limit="package_bytes_max", allowed=self._limits.package_bytes_max, asked=size
             )
+        if folders is None and single is None and not settings_only:
+            cluster_capacity.check_files(self._state(), self._limits, environment, files)
         if folders is None:
-            deployed = single.deployed if single else None
-            reply = await self._build_folder(
-                w.BuildPackage(environment=environment, files=dict(files), deployed=deployed)
-            )
+            reply = await self._build_local(environment, files, single)
             await changed_defaults.reissue_pinned(
                 self._state(), self._sources, environment, reply, may_change
             )
@@ -303,6 +306,9 @@ class Deployer:
             reply = await self._with_active_versions(environment, reply)
         if single is not None:
             reply = single.narrow(self._state(), reply)
+        cluster_capacity.check_build(
+            self._state(), self._limits, environment, reply.versions, prune=prune
+        )
         upgrade_guard.check_components(self._state(), reply.versions)
         await upgrade_guard.check_fields(self._state(), files, self._limits)
         self._check_paths(environment, reply.versions, prune=prune)
@@ -316,6 +322,15 @@ class Deployer:
             self._state(), environment, current, reply.environment_settings
         )
         return reply
+
+    async def _build_local(
+        self, environment: str, files: Mapping[str, bytes], single: SingleProcess | None
+    ) -> w.WorkerReply:
+        if single is None:
+            return await self._builds.build(environment, files)
+        return await self._build_folder(
+            w.BuildPackage(environment=environment, files=dict(files), deployed=single.deployed)
+        )
 
     async def _build_folder(self, build: w.BuildPackage) -> w.WorkerReply:
         reply = await self._ask_worker(w.WorkerRequest(build=build))
@@ -497,8 +512,12 @@ class Deployer:
     ) -> list[c.Command]:
         wire_actor = protobuf_conversion.actor_to_wire(actor)
         settings = reply.environment_settings
-        commands = [await settings_command(wire_actor, environment, settings, self._payloads)]
-        state = self._state()
+        state, current = self._state(), await self._sources.settings(environment)
+        commands = [
+            await settings_command(
+                state, wire_actor, environment, settings, self._payloads, current=current
+            )
+        ]
         for built in self._activation_order(environment, reply.versions):
             name = ProcessName(built.process)
             if not policy.allows(actor, APPLY.permission, Resource(environment, name)):
@@ -548,15 +567,22 @@ async def check_shared_settings(
 
 
 async def settings_command(
-    actor: c.Actor, environment: str, settings: bytes, payloads: PayloadStore
+    state: ClusterState,
+    actor: c.Actor,
+    environment: str,
+    settings: bytes,
+    payloads: PayloadStore,
+    *,
+    current: bytes,
 ) -> c.Command:
-    """Store an environment's settings, and return the command that applies them."""
+    """Store an environment's settings, and return the command that replaces `current` with them."""
     put = c.PutEnvironment(
         environment=environment,
         settings=await payloads.payload(settings),
         digest=hashlib.sha256(settings).hexdigest(),
         drivers=required_software.drivers(orjson.loads(settings)["connections"]),
         actor=actor,
+        unaffected=unaffected_triggers.find(state, environment, current, settings),
     )
     return c.Command(version=1, put_environment=put)
 

@@ -32,6 +32,7 @@ from molecule.node.access import site_attachment_records, version_permissions
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
     changed_defaults,
+    cluster_capacity,
     missing_credentials,
     required_software,
     site_send_warnings,
@@ -225,6 +226,7 @@ class VersionActions:
             reason=activation.reason,
         )
         commands = [c.Command(version=1, activate_version=command)]
+        cluster_capacity.check_commands(self._state(), self._limits, commands)
         result = await self._gate.deploy(
             Proposal(
                 actor,

@@ -13,7 +13,12 @@ from molecule.model.operations.base import ReasonArguments
 from molecule.node.access import promotion_records, promotion_rules
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason
-from molecule.node.actions.deployments import deploy, deploy_batches, needed_connections
+from molecule.node.actions.deployments import (
+    cluster_capacity,
+    deploy,
+    deploy_batches,
+    needed_connections,
+)
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
@@ -49,6 +54,7 @@ class PromotionActions:
         change, version = self._decision(call, "approved")
         self._check_approval(call.actor, change)
         commands = await self._commands(change)
+        cluster_capacity.check_commands(self._state(), self._limits, commands)
         # The approval commits first, so that a concurrent rejection and approval cannot both win.
         await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
         try:
@@ -133,7 +139,9 @@ class PromotionActions:
             current = await self._sources.settings(environment)
             needed_connections.check_kept(self._state(), environment, current, settings)
             commands.append(
-                await deploy.settings_command(author, environment, settings, self._payloads)
+                await deploy.settings_command(
+                    self._state(), author, environment, settings, self._payloads, current=current
+                )
             )
         for item in change.content.processes:
             if item.version:

@@ -40,7 +40,7 @@ from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 
 _BACKUP_WAIT_S: Final = 2.0
-_TRIGGER_CHECK_S: Final = 2.0
+_TRIGGER_CHECK_S: Final = 4.0
 """The time allowed for finding a credential's triggers. Those not checked by then restart."""
 
 

@@ -43,6 +43,7 @@ _NOT_IN_THE_HEADER: Final = {
     *("alerts", "controls", "access", "audit"),  # they have tables
     *("waits", "deadlines", "holds", "expiries", "straggler_ends", "parked", "ended"),
     "standby_waits",
+    "trigger_index",
     "resolved_letters",
 }
 _FIXED_VALUES: Final[Mapping[str, Any]] = {
