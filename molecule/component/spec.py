@@ -428,3 +428,11 @@ class ConnectorSpec:
     category: str = ""
     icon: str = ""
     search_terms: tuple[str, ...] = ()
+    is_shared: bool = False
+    """Whether all processes of an environment may use one client. Declare this only if no call
+    leaves state, such as a cookie, that affects another. Otherwise each process has its own client.
+    """
+    server: "Callable[[Config], str] | None" = None
+    """A function that returns the address of a server that accepts few sessions in total. All
+    connections with that address and the default `pool` then share `server_sessions_max`.
+    """

@@ -145,7 +145,7 @@ def test_a_commit_that_the_server_lost_sight_of_is_unknown(
     state: str, before: ErrorClass, at_commit: ErrorClass
 ) -> None:
     address = Address("db", 5432, "u", "d")
-    server = ServerSettings(address, None, pool=1, lock_ms=1, tls="off", ca=None, writer="w")
+    server = ServerSettings(address, None, lock_ms=1, tls="off", ca=None, writer="w")
     found: Any = Exception("told")
     found.sqlstate = state
     sort = Postgresql(server).classify_error

@@ -95,7 +95,7 @@ class Load(Owners):
         try:
             ended = await self.run()
         finally:
-            await self.packages.opened.close()
+            await self.packages.opened.clients.close()
         letters = tuple(
             (*payload.decode_documents(self._content(one.payload)), one.step, one.error)
             for one in self.node.dead_letters

@@ -126,7 +126,7 @@ class WorkingNode:
     async def close(self):
         self._executor.close()
         for opened in self._opened.values():
-            await opened.close()
+            await opened.clients.close()
 
     async def _submit(self, request, content=b""):
         request.credentials.CopyFrom(ADMIN)

@@ -65,6 +65,7 @@ class Route:
         },
         libraries=("aio_pika",),
         addresses=("url", "failover_servers", "password", "ca"),
+        is_shared=True,
         example=Example(config='{url: "amqps://desk@broker.example.com/orders", pool: 10}'),
     ),
 )

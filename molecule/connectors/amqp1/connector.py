@@ -45,6 +45,7 @@ _PORTS: Final = {"amqp": 5672, "amqps": 5671}
             "pool": sdk.pool(10),
         },
         addresses=("url", "failover_servers", "password", "ca"),
+        is_shared=True,
         example=Example(config='{url: "amqps://desk@broker.example.com"}'),
     ),
 )

@@ -1,7 +1,7 @@
 """The `fhir` connector: an `http` client that exchanges FHIR resources."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from molecule.connectors.fhir.outcomes import refuses, with_issues
@@ -42,13 +42,16 @@ class Response:
 
 @connector(
     "fhir",
-    JsonApi.spec(
-        title="FHIR",
-        category="applications",
-        icon="heart-pulse",
-        search_terms=("healthcare", "hl7", "ehr"),
-        summary="A FHIR R4 server.",
-        example=Example(config='{base_url: "https://ehr.example.com/fhir/R4"}'),
+    replace(
+        JsonApi.spec(
+            title="FHIR",
+            category="applications",
+            icon="heart-pulse",
+            search_terms=("healthcare", "hl7", "ehr"),
+            summary="A FHIR R4 server.",
+            example=Example(config='{base_url: "https://ehr.example.com/fhir/R4"}'),
+        ),
+        is_shared=True,
     ),
 )
 class Fhir(JsonApi):

@@ -115,6 +115,7 @@ class RootFolder:
             **SIZE_LIMIT_FIELDS,
         },
         addresses=("root",),
+        is_shared=True,
         example=Example(config="{root: /srv/inbox}"),
     ),
 )

@@ -11,7 +11,7 @@ import ssl
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 from urllib.parse import urlsplit
@@ -160,7 +160,8 @@ SPEC: Final = ConnectorSpec(
 """Connectors that extend `Http` extend this declaration."""
 
 
-@connector("http", SPEC)
+# Connectors that derive their spec from `SPEC` must declare sharing themselves.
+@connector("http", replace(SPEC, is_shared=True))
 class Http:
     """The client of an `http` connection."""
 

@@ -1,6 +1,7 @@
 """The `hubspot` connector: an `http` client that knows HubSpot's errors and rate limits."""
 
 import re
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.sdk import (
@@ -35,22 +36,25 @@ _ERROR_OBJECT: Final = re.compile(rb'\s*\{\s*"status"\s*:\s*"error"')
 
 @connector(
     "hubspot",
-    JsonApi.spec(
-        title="HubSpot",
-        category="applications",
-        icon="building-2",
-        search_terms=("crm", "contact", "deal"),
-        summary="A HubSpot account.",
-        fields={
-            "base_url": Field.text("URL of HubSpot's API.", default="https://api.hubapi.com"),
-            "auth": Field.any(
-                "How to sign in: `bearer` for a private app, or `oauth2.refresh_token` with "
-                "`as: form` for a public app. See [OAuth2](http.md#oauth2).",
-                default={"type": "bearer"},
-            ),
-            "credential": Field.credential("The app's access token, or its client secret."),
-        },
-        example=Example(config='{credential: "env:HUBSPOT"}'),
+    replace(
+        JsonApi.spec(
+            title="HubSpot",
+            category="applications",
+            icon="building-2",
+            search_terms=("crm", "contact", "deal"),
+            summary="A HubSpot account.",
+            fields={
+                "base_url": Field.text("URL of HubSpot's API.", default="https://api.hubapi.com"),
+                "auth": Field.any(
+                    "How to sign in: `bearer` for a private app, or `oauth2.refresh_token` with "
+                    "`as: form` for a public app. See [OAuth2](http.md#oauth2).",
+                    default={"type": "bearer"},
+                ),
+                "credential": Field.credential("The app's access token, or its client secret."),
+            },
+            example=Example(config='{credential: "env:HUBSPOT"}'),
+        ),
+        is_shared=True,
     ),
 )
 class HubSpot(JsonApi):

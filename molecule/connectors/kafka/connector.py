@@ -98,6 +98,7 @@ _CLOSE_TIMEOUT_S: Final = 5.0
             *SASL_ADDRESSES,
             *registry_settings.ADDRESSES,
         ),
+        is_shared=True,
         example=Example(
             config='{servers: ["kafka.example.com:9093"], user: orders, password: "env:KAFKA"}'
         ),

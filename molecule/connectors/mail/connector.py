@@ -80,6 +80,7 @@ class Envelope:
         },
         libraries=("aiosmtplib", "imapclient"),
         addresses=("smtp", "imap", "password", "ca", *SASL_ADDRESSES),
+        is_shared=True,
         example=Example(
             config="""
                 smtp: smtp://shop%40example.com@mail.example.com

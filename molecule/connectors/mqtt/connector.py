@@ -69,6 +69,7 @@ class OutgoingMessage:
         },
         libraries=("aiomqtt",),
         addresses=("url", "failover_servers", "password", "ca"),
+        is_shared=True,
         example=Example(config='{url: "mqtts://gate@broker.example.com"}'),
     ),
 )

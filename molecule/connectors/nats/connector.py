@@ -84,6 +84,7 @@ class _PendingPublish:
         },
         libraries=("nats.aio.client", "nats.js.errors"),
         addresses=("servers", "user", "password", "credentials", "ca"),
+        is_shared=True,
         example=Example(config='{servers: ["nats.example.com:4222"], password: "env:NATS"}'),
     ),
 )

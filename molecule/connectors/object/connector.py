@@ -72,6 +72,7 @@ class CallState:
         },
         libraries=("obstore",),
         addresses=BUCKET_ADDRESSES,
+        is_shared=True,
         example=Example(config="{url: s3://lake/sales, region: eu-central-1}"),
     ),
 )

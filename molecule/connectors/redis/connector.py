@@ -91,6 +91,7 @@ class Reader(Protocol):
         },
         libraries=("redis.asyncio",),
         addresses=("url", "password", "ca", "sentinels", "sentinel_password"),
+        is_shared=True,
         example=Example(config='{url: "rediss://redis.example.com:6379", password: "env:REDIS"}'),
     ),
 )

@@ -26,6 +26,9 @@ from molecule.connectors.file.connector import (
 )
 from molecule.connectors.file.leftovers import SweepSchedule
 from molecule.connectors.file.outgoing import Outgoing
+from molecule.connectors.support.pools.logins import paced_login
+from molecule.connectors.support.pools.sessions import SessionPool
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.connectors.support.target_errors import no_answer, refused
 from molecule.connectors.support.unreachable import unreachable
 from molecule.expression.expression import data_error
@@ -38,8 +41,6 @@ _COPY_BYTES_MAX: Final = 1024**4
 _COPY_BYTES_DEFAULT: Final = 4 * 1024**3
 _LOGIN_TIMEOUT_S: Final = 60
 _DOTS_ONLY: Final = re.compile(r"\.[. ]*")
-_IDLE_TIMEOUT_S: Final = 10
-"""Servers limit logins per user, so idle sessions are closed quickly."""
 
 FIELDS: Final[Mapping[str, Field]] = {
     "root": Field.text(
@@ -129,7 +130,7 @@ class Login:
     session: Session
     root: str
     folders: dict[str, str] = field(default_factory=dict)
-    """A cache of resolved folder paths, cleared after each call."""
+    """A cache of resolved folder paths, cleared before each call."""
 
     async def resolve_folder(self, name: str, *, create: bool = False) -> str:
         """Return the real path of a folder under the root; an empty name means the root.
@@ -209,8 +210,13 @@ class RemoteFiles(ABC):
         self.user = settings.text("user")
         self.address = f"{self.host}:{self.port}"
         self.sweeps = SweepSchedule()
-        self._slots = asyncio.Semaphore(settings.integer("pool"))
-        self._idle: dict[Login, asyncio.TimerHandle] = {}
+        self._logins: SessionPool[Login] = SessionPool(
+            SlotPool(settings.integer("pool")), lambda login: login.session.close()
+        )
+
+    def use_slots(self, slots: SlotPool) -> None:
+        """Count this client's calls and sessions towards these slots. The worker calls this."""
+        self._logins.use_slots(slots)
 
     @abstractmethod
     async def open(self) -> None:
@@ -226,8 +232,7 @@ class RemoteFiles(ABC):
 
     async def close(self) -> None:
         """Close the idle sessions."""
-        for login in list(self._idle):
-            self._close_idle(login)
+        await self._logins.close()
 
     async def test(self) -> str:
         """Check that the login succeeds and the root exists."""
@@ -240,17 +245,21 @@ class RemoteFiles(ABC):
     @asynccontextmanager
     async def login(self) -> AsyncIterator[Login]:
         """Borrow a session for exclusive use. Raises the same errors as `log_in`."""
-        async with self._slots:
-            login = self._take_idle() or await self._log_in_with_timeout()
+        async with self._logins.slots.slot():
+            pooled, is_reusable = await self._logins.borrow(), False
             try:
+                if pooled.session is not None and not pooled.session.session.is_open:
+                    pooled.session.session.close()
+                    pooled.session = None
+                login = pooled.session = pooled.session or await self._log_in_with_timeout()
+                login.folders.clear()
                 yield login
+                is_reusable = True
             except FileLocked:
-                self._keep_idle(login)
+                is_reusable = pooled.session is not None
                 raise
-            except BaseException:
-                login.session.close()
-                raise
-            self._keep_idle(login)
+            finally:
+                self._logins.give_back(pooled, is_reusable=is_reusable)
 
     @asynccontextmanager
     async def session_for_call(
@@ -271,22 +280,8 @@ class RemoteFiles(ABC):
         except OSError as error:
             raise _classify_error(error, name, is_sent=fence.has_passed) from None
 
-    def _keep_idle(self, login: Login) -> None:
-        login.folders.clear()
-        timer = asyncio.get_running_loop().call_later(_IDLE_TIMEOUT_S, self._close_idle, login)
-        self._idle[login] = timer
-
-    def _take_idle(self) -> Login | None:
-        while self._idle:
-            login, timer = self._idle.popitem()
-            timer.cancel()
-            if login.session.is_open:
-                return login
-            login.session.close()
-        return None
-
     async def _log_in_with_timeout(self) -> Login:
-        async with asyncio.timeout(_LOGIN_TIMEOUT_S):
+        async with paced_login(self.address), asyncio.timeout(_LOGIN_TIMEOUT_S):
             return await self._log_in_and_find_root()
 
     async def _log_in_and_find_root(self) -> Login:
@@ -302,10 +297,6 @@ class RemoteFiles(ABC):
                 raise as_step_error(error, f"the connection root {self.root}") from None
             raise
         return Login(session, root)
-
-    def _close_idle(self, login: Login) -> None:
-        self._idle.pop(login).cancel()
-        login.session.close()
 
 
 def is_safe_name(name: str) -> bool:

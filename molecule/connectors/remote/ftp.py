@@ -62,6 +62,7 @@ _TOO_MANY_LOGINS: Final = re.compile("maximum|too many", re.IGNORECASE)
         },
         libraries=("aioftp",),
         addresses=("host", "port", "user", "password", "ca", "root"),
+        is_shared=True,
         example=Example(
             config="""
                 host: files.example.com

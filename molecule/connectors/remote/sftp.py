@@ -70,6 +70,7 @@ tries more login methods than it allows attempts.
             "known_hosts",
             "root",
         ),
+        is_shared=True,
         example=Example(
             config="""
                 host: files.example.com

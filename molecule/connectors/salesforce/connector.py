@@ -59,6 +59,7 @@ _FIELDS: Final = {
         libraries=HTTP_SPEC.libraries,
         addresses=HTTP_SPEC.addresses,
         cautions=HTTP_SPEC.cautions,
+        is_shared=True,
         example=Example(
             config='{base_url: "https://example.my.salesforce.com", credential: "env:SALESFORCE", '
             "auth: {type: oauth2.client_credentials, client: CONSUMER_KEY}}"

@@ -54,6 +54,7 @@ _PORT_MAX: Final = 65_535
         },
         libraries=("smbprotocol", "smbprotocol.open", "smbprotocol.session", "smbprotocol.tree"),
         addresses=("root", "port", "user", "password", "encryption"),
+        is_shared=True,
         example=Example(
             config=r"""
                 root: \\files.example.com\finance\inbox

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
             *("account", "user", "private_key", "passphrase", "database", "role"),
             *("url", "ca", "proxy", "proxy_credential"),
         ),
+        is_shared=True,
         example=sdk.Example(
             config="""
                 account: myorg-myaccount

@@ -48,6 +48,7 @@ def _cautions(settings: Config) -> list[str]:
         addresses=(*SPEC.addresses, "wss_password"),
         libraries=(*SPEC.libraries, "lxml"),
         cautions=_cautions,
+        is_shared=True,
         example=Example(
             config=(
                 '{base_url: "https://erp.example.com", wss_user: shop, wss_password: "env:ERP_KEY"}'

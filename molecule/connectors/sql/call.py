@@ -92,6 +92,7 @@ _NAME_PARTS_MAX: Final = 2
 class SqlCall:
     """Calls a stored routine. Its effect is `once` by default, as it may not be idempotent."""
 
+    session_state = "writes"
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

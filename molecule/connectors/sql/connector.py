@@ -1,6 +1,6 @@
 """The `sql` connector for SQLite, PostgreSQL, MariaDB, MySQL, Oracle and SQL Server.
 
-Each worker has one pooled engine per connection. A `Dialect` hides the differences between
+Each worker has one session pool per connection. A `Dialect` hides the differences between
 databases. A write starts its transaction, runs the fencing check, writes and commits. Every error
 before the commit request is definite.
 """
@@ -8,7 +8,7 @@ before the commit request is definite.
 import asyncio
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from urllib.parse import urlsplit
@@ -34,12 +34,14 @@ from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.oracle.dialect import Oracle
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.server import ServerDialect
+from molecule.connectors.sql.dialects.sessions import DatabaseSessions
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
 from molecule.connectors.sql.prepared.recent_calls import RecentCalls
 from molecule.connectors.sql.prepared.session import PreparedCall, Session
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import guard_of
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
@@ -49,8 +51,7 @@ from molecule.model.settings.optional_extras import install_hint
 from molecule.support.call_timeouts import time_limit
 
 if TYPE_CHECKING:
-    from sqlalchemy.engine import ExceptionContext
-    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+    from sqlalchemy.ext.asyncio import AsyncConnection
 
 _log = structlog.get_logger(__name__)
 _Result = TypeVar("_Result")
@@ -99,6 +100,11 @@ def _cautions(settings: Config) -> tuple[str, ...]:
         "verify` (with `ca: FILE` for a private CA), or `tls: prefer` if that is intended"
     )
     return (message,)
+
+
+def _server(settings: Config) -> str:
+    """Return the host and port, which is empty for SQLite."""
+    return urlsplit(settings.text("url")).netloc.rpartition("@")[2].lower()
 
 
 @connector(
@@ -171,6 +177,8 @@ def _cautions(settings: Config) -> tuple[str, ...]:
         },
         addresses=("url", "password", "hash_key"),
         cautions=_cautions,
+        is_shared=True,
+        server=_server,
         example=Example(config='{url: "sqlite:////srv/late.db", pool: 4}'),
     ),
 )
@@ -178,29 +186,33 @@ class Sql:
     """The client of an `sql` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
-        self.dialect: Dialect = _create_dialect(settings, credential, settings.integer("pool"))
+        self.dialect: Dialect = _create_dialect(settings, credential)
+        self.slots = SlotPool(settings.integer("pool"))
         self.configured_rows_max = (
             settings.integer("rows_max") if settings.has("rows_max") else None
         )
         self.rows_max = self.configured_rows_max or _ROWS_DEFAULT
         """The limit for a result that is held in memory."""
         self.recent_calls = RecentCalls()
-        self._releases: set[asyncio.Task[None]] = set()
         self._cleanups: set[asyncio.Task[None]] = set()
         self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
-        self._engine: AsyncEngine | None = None
+        self._sessions: DatabaseSessions | None = None
         self._settings, self._credential = settings, credential
         self._guard = guard_of(credential)
         self._keep_effects_ms = settings.duration_ms("keep_effects")
         if self._keep_effects_ms < effect_expiry.KEEP_MS_MIN:
             raise InvalidConfig("keep_effects: must be at least 7d")
 
+    def use_slots(self, slots: SlotPool) -> None:
+        """Count this client's calls and sessions towards these slots."""
+        self.slots = slots
+
     async def open(self) -> None:
         """Create the connection pool. The first call connects."""
         # Creating the first engine imports libraries, which costs half a second of CPU. On a busy
         # machine that can outlast a lease, so keep the event loop free to renew it.
         try:
-            self._engine = await asyncio.to_thread(self.dialect.create_engine)
+            engine = await asyncio.to_thread(self.dialect.create_engine)
         except ImportError as failure:
             raise StepError(
                 f"sql requires the library {failure.name}, which is missing on this node: "
@@ -208,35 +220,20 @@ class Sql:
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None
-        from sqlalchemy import event
-
-        event.listen(self._engine.sync_engine, "handle_error", self._reconnect_if_read_only)
-
-    def _reconnect_if_read_only(self, context: "ExceptionContext") -> None:
-        """Discard all pooled connections if a write has reached a read-only server.
-
-        After a failover the address leads to the new primary, but open connections stay on the
-        former one.
-        """
-        connection = context.connection
-        is_write = connection is not None and connection.get_execution_options().get(WRITING_OPTION)
-        if is_write and self.dialect.is_read_only_error(context.original_exception):
-            context.is_disconnect = True
+        self._sessions = DatabaseSessions(engine, self.dialect, self.slots, self._target)
 
     async def close(self) -> None:
         """Close all pooled connections."""
         await asyncio.gather(*self._cleanups)
-        if self._releases:  # A connection that returns to a disposed pool would stay open.
-            await asyncio.wait(self._releases, timeout=_CLEANUP_TIMEOUT_S)
-        if self._engine is not None:
-            await self._engine.dispose()
-            self._engine = None
+        sessions, self._sessions = self._sessions, None
+        if sessions is not None:
+            await sessions.close()
 
     @asynccontextmanager
     async def with_own_pool(self, size: int) -> AsyncIterator["Sql"]:
         """Provide a client for the same database that does not compete for this one's pool."""
         client = Sql(self._settings, self._credential)
-        client.dialect = _create_dialect(self._settings, self._credential, size)
+        client.use_slots(SlotPool(size))
         try:
             await client.open()
             yield client
@@ -326,6 +323,7 @@ class Sql:
         try:
             async with (
                 self._time_limits(call),
+                self.slots.slot(),  # Steps already have theirs when they wait for the lock.
                 self.dialect.write_lock(),
                 self._connection() as connection,
             ):
@@ -474,21 +472,10 @@ class Sql:
             raise missing_table(table)
         return columns
 
-    @asynccontextmanager
-    async def _connection(self) -> AsyncIterator["AsyncConnection"]:
-        if self._engine is None:
+    def _connection(self) -> AbstractAsyncContextManager["AsyncConnection"]:
+        if self._sessions is None:
             raise transient_error("the connection is not open", "not_open", sent=False)
-        connection = await self._engine.connect().start()
-        try:
-            yield connection
-        finally:
-            if isinstance(self.dialect, Postgresql) and not connection.in_transaction():
-                await connection.close()  # This sends nothing, so it needs no shielding task.
-            else:
-                release = asyncio.create_task(connection.close())
-                self._releases.add(release)
-                release.add_done_callback(self._releases.discard)
-                await asyncio.shield(release)
+        return self._sessions.connection()
 
     @asynccontextmanager
     async def _time_limits(
@@ -530,10 +517,10 @@ class Sql:
         )
 
 
-def _create_dialect(settings: Config, credential: Callable[[str], str], pool: int) -> Dialect:
+def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Dialect:
     url, busy_ms = settings.text("url"), settings.duration_ms("busy_timeout")
     if match := _SQLITE.fullmatch(url):
-        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms, guard=guard_of(credential))
+        return Sqlite(match["path"], busy_ms=busy_ms, guard=guard_of(credential))
     server = _SERVER_DIALECTS.get(url.partition("://")[0])
     if server is not None:
         reference = settings.optional_text("password")
@@ -544,7 +531,6 @@ def _create_dialect(settings: Config, credential: Callable[[str], str], pool: in
             ServerSettings(
                 Address.parse(url),
                 credential(reference) if reference else None,
-                pool=pool,
                 lock_ms=busy_ms,
                 tls=settings.optional_text("tls") or default,
                 ca=ca,

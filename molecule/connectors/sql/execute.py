@@ -66,6 +66,7 @@ from molecule.model.encoding.row_batches import Rows
 class SqlExecute:
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
+    session_state = "writes"
     default_output = "keep"
     writes_batches = True
 

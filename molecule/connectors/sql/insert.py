@@ -81,6 +81,7 @@ if TYPE_CHECKING:
 class SqlInsert:
     """Inserts rows. Its effect is `once` by default, as a retry would duplicate them."""
 
+    session_state = "generates"
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:

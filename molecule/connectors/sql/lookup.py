@@ -80,6 +80,7 @@ from molecule.model.type_inheritance import TypeSource
 class SqlLookup:
     """Answers a document's request together with those of the documents after it."""
 
+    session_state = "reads"
     effect = Effect.PURE
     default_output = "replace"
     reads_ahead = True

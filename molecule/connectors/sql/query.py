@@ -71,6 +71,7 @@ _LOOKUP_S_MAX: Final = 1.0
 class SqlQuery:
     """Runs a query on a connection on which the database rejects writes."""
 
+    session_state = "reads"
     effect = Effect.PURE
     default_output = "replace"
 

@@ -65,6 +65,7 @@ from molecule.model.encoding.row_batches import Rows
 class SqlUpsert:
     """Updates or inserts rows under a lock, so concurrent writers never insert duplicates."""
 
+    session_state = "generates"
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     writes_batches = True

@@ -308,7 +308,7 @@ class ChangeTableSource:
         from sqlalchemy import func
 
         client, keys = self._client, [row.key for row in taken]
-        async with client.write_transaction(_call()) as connection:
+        async with client.slots.slot(), client.write_transaction(_call()) as connection:
             declared = await client.columns(connection, self._table)
             table = table_clause(self._table, declared)
             values = [client.dialect.value(self._key, key, declared[self._key]) for key in keys]
@@ -460,7 +460,8 @@ async def _open_view(client: Sql, name: str, needed: Sequence[str]) -> AsyncIter
 
     The columns are read each time, because one may be added while the trigger runs.
     """
-    async with client.read_only(_call()) as connection:
+    # The timeout starts after the wait for a slot.
+    async with client.slots.slot(), client.read_only(_call()) as connection:
         declared = dict(await client.dialect.read_columns(connection, name))
         missing = [column for column in needed if column not in declared]
         if missing:

@@ -3,14 +3,14 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Connector, Table
 from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
 from molecule.component.registry import Component
-from molecule.component.spec import FieldKind
+from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
@@ -234,6 +234,11 @@ class Connection:
     connector: Component
     config: Config
     gate: GatePolicy = NO_GATE
+
+    @property
+    def spec(self) -> ConnectorSpec:
+        """The declaration of its connector."""
+        return cast("ConnectorSpec", self.connector.spec)
 
     @property
     def credentials(self) -> tuple[str, ...]:

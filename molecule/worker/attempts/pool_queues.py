@@ -8,6 +8,9 @@ import asyncio
 from collections import Counter
 from typing import Final
 
+from molecule.connectors.support.pools.callers import Caller
+from molecule.connectors.support.pools.slots import Slot, SlotPool
+
 _ProcessKey = tuple[str, str]
 _WAITING_SHARE: Final = 2 / 3
 """This exceeds the share that the scheduler allows, so that a reassigned attempt can stay."""
@@ -62,20 +65,18 @@ class PoolWaiter:
         while self._waits:
             self._waits.pop().reschedule(0)
 
-    async def acquire(self, pool: asyncio.Semaphore) -> bool:
-        """Acquire `pool` in arrival order, or return False if the attempt gives up first."""
-        if not pool.locked():
-            return await pool.acquire()
-        if self.has_given_up:
-            return False
+    async def acquire(self, pool: SlotPool, caller: Caller) -> Slot | None:
+        """Wait for a slot, or return None if the attempt gives up first."""
+        if (slot := pool.try_acquire(caller)) or self.has_given_up:
+            return slot
         wait = asyncio.timeout(None)
         try:
             async with wait:
                 self._waits.add(wait)
                 self._check_later(wait)
-                return await pool.acquire()
+                return await pool.acquire(caller)
         except TimeoutError:
-            return False
+            return None
         finally:
             self._waits.discard(wait)
             self._checks.pop(wait).cancel()

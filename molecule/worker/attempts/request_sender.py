@@ -9,11 +9,14 @@ waits no longer than that.
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, Protocol
 
 from molecule.component.contract import CallContext, Reply, RowKeys
+from molecule.connectors.support.pools.callers import Caller
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.definition.process.model import OnError
 from molecule.engine.operations import restored_writes, retries
 from molecule.engine.protocol import failures
@@ -136,7 +139,7 @@ class RequestSender:
             # One partner's limits, outage or wrong password must not hold back the others.
             item = replace(item, step=item.step.narrowed_to(item.request))
         checks, has_limit = self._admission_checks(item, opened)
-        acquired = None
+        holding: AbstractContextManager[None] = nullcontext()
         try:
             if (
                 self._assignment.is_ahead_of_standby
@@ -144,25 +147,24 @@ class RequestSender:
                 and not await self._assignment.reach_standby()
             ):
                 return RequestHeld(item.call, self._now_ms(), WaitReason.STANDBY)
-            pool = opened.pool(item.step.connection)
+            pool, caller = opened.pool(item.step.connection), opened.caller(item.step)
             if pool is not None and has_limit:
                 # These limits must see every request, so that the excess releases its worker slots.
-                checks.append((partial(self._send_through_pool, pool), NO_GATE))
+                checks.append((partial(self._send_through_pool, pool, caller), NO_GATE))
             elif pool is not None:
-                if not await self._pool_waiter.acquire(pool):
+                if (slot := await self._pool_waiter.acquire(pool, caller)) is None:
                     return RequestDelayed(item.call, self._now_ms())
-                acquired = pool
-            rerouter = self._rerouter
-            if rerouter.applies_to(item, opened) and (
-                refusal := await rerouter.refusal(item, opened)
-            ):
-                return RequestFailed(
-                    item.call, self._now_ms(), 0, refusal, sent=False, is_rerouted=True
-                )
-            return await self._admit_and_send(item, opened, checks, UNLIMITED_PERMIT)
+                holding = pool.holding(slot)
+            with holding:
+                rerouter = self._rerouter
+                if rerouter.applies_to(item, opened) and (
+                    refusal := await rerouter.refusal(item, opened)
+                ):
+                    return RequestFailed(
+                        item.call, self._now_ms(), 0, refusal, sent=False, is_rerouted=True
+                    )
+                return await self._admit_and_send(item, opened, checks, UNLIMITED_PERMIT)
         finally:
-            if acquired is not None:
-                acquired.release()
             # Remove the entry, because a large file has more records than would fit in memory.
             self._covered_until_us.pop(item.effect_key, None)
 
@@ -183,7 +185,8 @@ class RequestSender:
 
     async def _send_through_pool(
         self,
-        pool: asyncio.Semaphore,
+        pool: SlotPool,
+        caller: Caller,
         item: PerformRequest,
         gate: GatePolicy,
         send: Send,
@@ -191,12 +194,10 @@ class RequestSender:
         now_ms: Callable[[], int],
     ) -> Answered | NotSent:
         del gate
-        if not await self._pool_waiter.acquire(pool):
+        if (slot := await self._pool_waiter.acquire(pool, caller)) is None:
             return RequestDelayed(item.call, now_ms())
-        try:
+        with pool.holding(slot):
             return await send(UNLIMITED_PERMIT)
-        finally:
-            pool.release()
 
     async def _admit_and_send(
         self,

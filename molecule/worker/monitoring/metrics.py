@@ -131,11 +131,13 @@ class WorkerMetrics:
     def sample_clients(self, packages: ProcessCache) -> None:
         """Sample the pool usage and credential expiry of the open clients."""
         pools: dict[Labels, float] = {}
-        for name, size in packages.pools().items():
+        for name, size in packages.clients.pools.sizes().items():
             used = min(size, self._in_flight[name].count)
             pools[*name, "used"], pools[*name, "free"] = used, size - used
         self.tally.set_gauge(worker_metric_definitions.POOL, pools)
-        self.tally.set_gauge(worker_metric_definitions.CREDENTIAL_EXPIRY, packages.expiries())
+        self.tally.set_gauge(
+            worker_metric_definitions.CREDENTIAL_EXPIRY, packages.clients.expiries()
+        )
 
     def record_schedule_fired(self, late_ms: int) -> None:
         """Record how late a scheduled execution was accepted."""

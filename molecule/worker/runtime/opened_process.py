@@ -1,34 +1,45 @@
 """Give an opened process the clients of its connections."""
 
 import asyncio
-from collections.abc import MutableMapping
-from contextlib import suppress
+import time
+from collections.abc import Iterator, MutableMapping
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
 
 from molecule.component.contract import Connector, Reply
-from molecule.component.spec import ConnectorSpec
+from molecule.connectors.support.pools import callers
+from molecule.connectors.support.pools.callers import Caller
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.definition.process.model import StepNode
-from molecule.definition.resources.build_results import Connection, RunnableProcess
+from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.failures import Failure
-from molecule.model.errors import MoleculeError
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
-from molecule.worker.runtime import library_loader
+from molecule.worker.runtime import library_loader, session_state
+from molecule.worker.runtime.connection_clients import ConnectionClients, OwnedClient
 from molecule.worker.security import quoted_secrets
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.login_backoff import LoginBackoff
-from molecule.worker.security.outbound_check import RecentChecks
 from molecule.worker.security.redaction import Redactor
 
-_CLOSE_S: Final = 10.0
-POOL: Final = "pool"
-"""The connector field that limits the number of concurrent requests."""
+
+@dataclass(slots=True)
+class _Use:
+    """The clients that one attempt or trigger keeps open, and the sessions that it has pinned."""
+
+    clients: set[OwnedClient] = field(default_factory=set)
+    pinned: set[SlotPool] = field(default_factory=set)
+    has_ended: bool = False
+
+
+_USE: Final[ContextVar[_Use | None]] = ContextVar("use", default=None)
 
 
 @dataclass(slots=True, eq=False)
 class OpenedProcess:
-    """A process opened for an environment, with the clients of its connections."""
+    """A process opened for an environment, with access to the clients of its connections."""
 
     process: RunnableProcess
     credentials: Credentials = field(default_factory=Credentials)
@@ -38,23 +49,29 @@ class OpenedProcess:
     """The version of each of them when the process was opened."""
     shared_backoffs: MutableMapping[object, LoginBackoff] = field(default_factory=dict)
     """The back-offs of all processes, which share the accounts behind their connections."""
+    clients: ConnectionClients = field(default_factory=ConnectionClients)
     _backoffs: dict[tuple[tuple[str, ...], bool], LoginBackoff | None] = field(default_factory=dict)
-    _clients: dict[str, Connector] = field(default_factory=dict)
-    _pools: dict[str | None, asyncio.Semaphore | None] = field(default_factory=dict)
-    _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
-    _checks: RecentChecks = field(default_factory=RecentChecks)
+    _owned: dict[str, OwnedClient] = field(default_factory=dict)
+    _stateful_steps: frozenset[str] | None = None
     users: int = 0
-    """The number of executions and triggers that are using its clients."""
+    """The number of executions and triggers that are using it."""
 
-    @property
-    def has_clients(self) -> bool:
-        """Whether any client is open."""
-        return bool(self._clients)
-
-    @property
-    def connections(self) -> list[Connection]:
-        """The connections that have an open client."""
-        return [self.process.connections[name] for name in self._clients]
+    @contextmanager
+    def in_use(self) -> Iterator[None]:
+        """Act as this process in the block, and keep the clients that it uses open."""
+        use, outer, caller = _Use(), _USE.get(), Caller(self.process.definition.name)
+        _USE.set(use)
+        try:
+            with callers.acting_as(caller):
+                yield
+        finally:
+            _USE.set(outer)
+            use.has_ended = True
+            for slots in use.pinned:
+                slots.unpin(caller.process)
+            for owned in use.clients:
+                owned.users -= 1
+                owned.used_at_s = time.monotonic()
 
     def redactors_of(self, step: StepNode) -> list[Redactor]:
         """Return a redactor for the secrets of each of the step's connections."""
@@ -82,16 +99,41 @@ class OpenedProcess:
         definition = self.process.connections.get(connection) if connection else None
         return definition.gate if definition is not None else NO_GATE
 
-    def pool(self, connection: str | None) -> asyncio.Semaphore | None:
-        """Return the semaphore that admits as many calls as the connection's `pool`, if any."""
-        if connection not in self._pools:
-            definition = self.process.connections.get(connection or "")
-            has_pool = definition is not None and definition.config.has(POOL)
-            size = definition.config.anything(POOL) if definition and has_pool else None
-            # An extension may give the field another meaning.
-            is_size = isinstance(size, int) and not isinstance(size, bool)
-            self._pools[connection] = asyncio.Semaphore(size) if is_size and size else None
-        return self._pools[connection]
+    def pool(self, connection: str | None) -> SlotPool | None:
+        """Return the slots that all processes share for a connection, if it has a `pool`."""
+        if connection is None or connection not in self.process.connections:
+            return None
+        return self._own(connection).slots
+
+    def caller(self, step: StepNode) -> Caller:
+        """Return the identity under which a step waits for its connection's pool."""
+        definition = self.process.definition
+        return Caller(definition.name, step.path, definition.trigger.listening is not None)
+
+    def _own(self, connection: str) -> OwnedClient:
+        process, owned = self.process, self._owned.get(connection)
+        if owned is None or owned.is_closed:
+            owned = self._owned[connection] = self.clients.get(
+                process.environment.name, process.connections[connection], version=process.version
+            )
+        use = _USE.get()
+        if use is None or use.has_ended:
+            owned.used_at_s = time.monotonic()
+        elif owned not in use.clients:
+            use.clients.add(owned)
+            owned.users += 1
+        return owned
+
+    def _pin_session(self, step: StepNode) -> None:
+        """Keep the step's session for this process, if a later step may rely on its state."""
+        if self._stateful_steps is None:
+            self._stateful_steps = session_state.steps_that_pin(self.process.definition)
+        use = _USE.get()
+        if step.path in self._stateful_steps and use is not None and not use.has_ended:
+            slots = self.pool(step.connection)
+            if slots is not None and slots not in use.pinned:
+                use.pinned.add(slots)
+                slots.pin(self.process.definition.name)
 
     def login_backoff(
         self, connections: tuple[str, ...], *, for_tests: bool = False
@@ -113,37 +155,29 @@ class OpenedProcess:
         if not used:
             return None
         versions = dict(zip(self.credential_names, self.versions, strict=True))
-        local = [reference for reference in used if reference not in versions]
         environment = self.process.environment
         settings = repr([environment.connections.get(name) for name in connections])
         key = (environment.name, settings, connections, tuple(map(versions.get, used)), for_tests)
-        backoff = LoginBackoff(partial(_local_fingerprint, self.credentials, local))
+        backoff = LoginBackoff(partial(self.credentials.local_fingerprint, used))
         return self.shared_backoffs.setdefault(key, backoff)
 
     async def client(self, connection: str | None) -> Any:
-        """Return the connection's shared client, opening it on first use.
+        """Return the connection's client, opening it on first use.
 
         Returns None if `connection` is None.
         """
         if connection is None:
             return None
-        if (existing := self._clients.get(connection)) is not None:
-            await self._check_outbound(connection)
-            return existing
-        async with self._opening:
-            if (existing := self._clients.get(connection)) is not None:
-                return existing
-            client = await self.new_client(connection)
-            await client.open()
-            self._clients[connection] = client
-            return client
+        owned = self._own(connection)
+        if (client := owned.client) is None:
+            return await owned.open(partial(self.new_client, connection))
+        await self._check_outbound(connection)
+        return client
 
     async def new_client(self, connection: str) -> Connector:
         """Return a new, unopened client. Raises `CredentialUnavailable` if a secret is missing."""
         await self._check_outbound(connection)
-        spec = self.process.connections[connection].connector.spec
-        if isinstance(spec, ConnectorSpec):
-            await library_loader.load(spec.libraries)
+        await library_loader.load(self.process.connections[connection].spec.libraries)
         references = self.process.connections[connection].credentials
         await self.credentials.load(self.process.environment.name, references)
         secret = self.credentials.resolver(self.process.environment.name, connection)
@@ -161,30 +195,10 @@ class OpenedProcess:
 
     async def _check_outbound(self, connection: str) -> None:
         guard = self.credentials.outbound(self.process.environment.name)
-        await self._checks.require(guard, self.process.connections[connection])
+        await self._own(connection).checks.require(guard, self.process.connections[connection])
 
     async def client_of(self, step: StepNode) -> Any:
         """Return the client for the step's `perform`, or its clients if it has several."""
+        self._pin_session(step)
         names = step.connections or (None,)
         return step.client_from([await self.client(name) for name in names])
-
-    async def close(self) -> None:
-        """Close all clients, then raise the first error that any of them raised."""
-        clients, self._clients = self._clients, {}
-        closing = [_close(client) for client in clients.values()]
-        for outcome in await asyncio.gather(*closing, return_exceptions=True):
-            if isinstance(outcome, Exception):
-                raise outcome
-
-
-def _local_fingerprint(credentials: Credentials, references: list[str]) -> int | None:
-    try:
-        return hash(tuple(map(credentials.on_node.value, references)))
-    except MoleculeError:
-        return None
-
-
-async def _close(client: Connector) -> None:
-    """Close a client with a timeout, since some libraries wait for a server that is gone."""
-    async with asyncio.timeout(_CLOSE_S):
-        await client.close()

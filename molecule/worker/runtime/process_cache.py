@@ -1,4 +1,4 @@
-"""Cache opened processes and their connection clients, evicting the least recently used.
+"""Cache opened processes, evicting the least recently used.
 
 The node process sends a package before any order that needs it.
 
@@ -13,8 +13,6 @@ from dataclasses import dataclass
 from typing import Final
 from weakref import WeakValueDictionary, ref
 
-import structlog
-
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package as packages
@@ -23,12 +21,11 @@ from molecule.definition.resources.build_results import Connection, RunnableProc
 from molecule.definition.resources.process_settings import ProcessSettings
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.naming import credential_references
-from molecule.worker.runtime.opened_process import POOL, OpenedProcess
+from molecule.worker.runtime.connection_clients import ConnectionClients
+from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.received_packages import ReceivedPackages
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.login_backoff import LoginBackoff
-
-_log = structlog.get_logger(__name__)
 
 _IDLE_MIN: Final = 64
 """The number of unused processes that may stay open however large they are."""
@@ -47,10 +44,7 @@ class _Entry:
 
 
 class ProcessCache:
-    """The processes that are in use or were used recently, by version and environment.
-
-    The clients of an evicted process are closed when its last user has finished.
-    """
+    """The processes that are in use or were used recently, by version and environment."""
 
     def __init__(
         self, registry: Registry, limits: Limits, credentials: Credentials | None = None
@@ -66,7 +60,7 @@ class ProcessCache:
         self._now_s = 0.0
         """The time from the first to the latest call of `expire`."""
         self._started_s: float | None = None
-        self._evicted: list[OpenedProcess] = []
+        self.clients = ConnectionClients(self.credentials)
         self._backoffs: MutableMapping[object, LoginBackoff] = WeakValueDictionary()
 
     def put(self, name: str, content: bytes) -> None:
@@ -102,7 +96,6 @@ class ProcessCache:
         elif (names := entry.opened.credential_names) and (
             self.credentials.versions(environment, names) != entry.opened.versions
         ):
-            self._evict(entry.opened)
             entry.opened = self._with_clients(entry.opened.process, environment)
         self._mark_if_idle(key)
         return entry.opened
@@ -110,7 +103,9 @@ class ProcessCache:
     def _with_clients(self, process: RunnableProcess, environment: str) -> OpenedProcess:
         names = _credential_names(process)
         versions = self.credentials.versions(environment, names)
-        return OpenedProcess(process, self.credentials, names, versions, self._backoffs)
+        return OpenedProcess(
+            process, self.credentials, names, versions, self._backoffs, self.clients
+        )
 
     def _mark_if_idle(self, key: tuple[str, str]) -> None:
         """Make a process without users the last one to be evicted."""
@@ -130,7 +125,7 @@ class ProcessCache:
 
     def _remove(self, key: tuple[str, str]) -> None:
         self._unmark_idle(key)
-        self._evict(self._entries.pop(key).opened)
+        del self._entries[key]
 
     def expire(self, *, now_s: float) -> None:
         """Evict the processes that were unused for `idle_process_kept_ms`."""
@@ -146,10 +141,6 @@ class ProcessCache:
         settings = self.received.encoded_settings(environment)
         return environment_codec.open_route(settings, name, self._registry, self._limits)
 
-    def _evict(self, opened: OpenedProcess) -> None:
-        if opened.users or opened.has_clients:
-            self._evicted.append(opened)
-
     @contextmanager
     def using(self, version: str, environment: str) -> Iterator[OpenedProcess]:
         """Open a process and keep its clients open for the duration of the block."""
@@ -157,50 +148,20 @@ class ProcessCache:
         opened.users += 1
         self._unmark_idle((version, environment))
         try:
-            yield opened
+            with opened.in_use():
+                yield opened
         finally:
             opened.users -= 1
             self._mark_if_idle((version, environment))
 
-    def _connections(self) -> Iterator[tuple[str, Connection]]:
-        """Yield each connection that has an open client, with the name of its environment."""
-        for opened in [*self._evicted, *(entry.opened for entry in self._entries.values())]:
-            for connection in opened.connections:
-                yield opened.process.environment.name, connection
-
-    def pools(self) -> dict[tuple[str, str], int]:
-        """Return the total pool size of the open clients, by environment and connection."""
-        sizes: dict[tuple[str, str], int] = {}
-        for environment, connection in self._connections():
-            if connection.config.has(POOL):
-                name = (environment, connection.name)
-                sizes[name] = sizes.get(name, 0) + connection.config.integer(POOL)
-        return sizes
-
-    def expiries(self) -> dict[tuple[str, ...], float]:
-        """Return the known expiry times of open clients' secrets, by environment and name."""
-        return {
-            (environment, name): at_s
-            for environment, connection in self._connections()
-            for name in connection.credentials
-            if (at_s := self.credentials.expiries.get((environment, name))) is not None
-        }
-
     async def close(self) -> None:
-        """Close every client of every process."""
-        for opened in [*self._evicted, *(entry.opened for entry in self._entries.values())]:
-            await opened.close()
+        """Close every client."""
+        await self.clients.close()
 
     async def close_unused(self) -> None:
-        """Close the clients of evicted processes that have no users; call this periodically."""
+        """Evict idle processes and close idle clients; call this periodically."""
         self.expire(now_s=asyncio.get_running_loop().time())
-        for opened in [opened for opened in self._evicted if not opened.users]:
-            try:
-                await opened.close()
-            except Exception:  # noqa: BLE001
-                # Error boundary: this is third-party code, and nothing depends on its result.
-                _log.exception("client_not_closed", process=opened.process.definition.name)
-            self._evicted.remove(opened)
+        await self.clients.close_unused()
 
 
 def _settings_digest(settings: ProcessSettings, process: RunnableProcess) -> str:

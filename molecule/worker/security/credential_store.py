@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from molecule.component.clients.token_store import AccessToken, Refresh
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.definition.resources import destinations
-from molecule.model.errors import CredentialUnavailable
+from molecule.model.errors import CredentialUnavailable, MoleculeError
 from molecule.model.naming import credential_references
 from molecule.model.naming.credential_references import VAULT_PREFIX
 from molecule.wire.v1 import commands_pb2 as c
@@ -167,6 +167,14 @@ class Credentials:
     def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
         """Return the version of each named credential, or 0 if it is not set."""
         return tuple(self._version(environment, name) for name in names)
+
+    def local_fingerprint(self, references: Iterable[str]) -> int | None:
+        """Return a hash of the unversioned secrets on this node, or None if one is missing."""
+        local = [one for one in references if one.startswith(credential_references.LOCAL_PREFIXES)]
+        try:
+            return hash(tuple(map(self.on_node.value, local)))
+        except MoleculeError:
+            return None
 
     def _version(self, environment: str, name: str) -> int:
         if self._remote is not None and name.startswith(VAULT_PREFIX):

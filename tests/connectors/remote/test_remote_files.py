@@ -10,8 +10,9 @@ import pytest
 import pytest_asyncio
 
 from molecule.cli.client.polling import poll_until
-from molecule.connectors.remote import connector, read
+from molecule.connectors.remote import read
 from molecule.connectors.remote.connector import RemoteFiles
+from molecule.connectors.support.pools.sessions import IDLE_S
 from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
@@ -281,7 +282,7 @@ async def test_logins_are_few_and_end_when_nobody_needs_them(server: FileServer)
         read = [do(client, "read", "path: a, format: text", fence=Counting()) for _ in range(8)]
         assert [reply.values for reply in await asyncio.gather(*read)] == [("1",)] * 8
         assert most == 2
-        let_pass(connector._IDLE_TIMEOUT_S)
+        let_pass(IDLE_S)
         await poll_until(lambda: _true(not line.writers), what="the logins end", within_s=60)
 
 

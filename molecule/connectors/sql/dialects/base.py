@@ -72,6 +72,16 @@ class Dialect(ABC):
     def create_engine(self) -> "AsyncEngine":
         """Create the connection pool without connecting."""
 
+    @property
+    def can_reset_sessions(self) -> bool:
+        """Whether `reset_session` is worth trying. Otherwise another process logs in again."""
+        return False
+
+    async def reset_session(self, connection: "AsyncConnection") -> bool:
+        """Return a session to its state after the login; return False if that is impossible."""
+        del connection
+        return False
+
     def write_lock(self) -> AbstractAsyncContextManager[object]:
         """Return the lock that serializes this worker's writes, if the database needs one."""
         return nullcontext()
@@ -256,7 +266,6 @@ class ServerSettings:
 
     address: Address
     password: str | None = field(repr=False)
-    pool: int
     lock_ms: int
     tls: str
     ca: str | None

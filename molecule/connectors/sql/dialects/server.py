@@ -37,9 +37,7 @@ class ServerDialect(Dialect):
     def _create_pool(self, url: "URL | str", **options: Any) -> "AsyncEngine":
         from sqlalchemy.ext.asyncio import create_async_engine
 
-        return create_async_engine(
-            url, pool_size=self._server.pool, max_overflow=0, pool_use_lifo=True, **options
-        )
+        return create_async_engine(url, pool_size=1, max_overflow=0, **options)
 
     def _url(self, driver: str, **query: str) -> "URL":
         from sqlalchemy import URL

@@ -5,7 +5,7 @@ from collections.abc import Hashable
 from typing import Final
 
 _RECENT_S: Final = 60.0
-_KEYS_MAX: Final = 1_000
+_KEYS_MAX: Final = 5_000
 
 
 class RecentCalls:

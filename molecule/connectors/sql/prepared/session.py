@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 TOO_LATE: Final = "molecule: this write was delayed and will be sent again"
 _ENTRIES: Final = "molecule_prepared"
-_ENTRIES_MAX: Final = 100
+_ENTRIES_MAX: Final = 300
 _KEEP_S: Final = 300.0
 _PAUSE_S: Final = 30.0
 """How long the general path runs a statement that the server has rejected in its prepared form."""

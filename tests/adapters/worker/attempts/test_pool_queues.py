@@ -5,20 +5,22 @@ import asyncio
 import pytest
 
 from molecule.config import Limits
+from molecule.connectors.support.pools.callers import Caller
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.worker.attempts.pool_queues import LongWaits, PoolWaiter
 from molecule.worker.runtime.opened_process import OpenedProcess
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners
 
 
-class BusyPool(asyncio.Semaphore):
+class BusyPool(SlotPool):
     def __init__(self) -> None:
         super().__init__(0)
         self.awaited = asyncio.Event()
 
-    async def acquire(self):
+    async def acquire(self, caller):
         self.awaited.set()
-        return await super().acquire()
+        return await super().acquire(caller)
 
 
 @pytest.fixture
@@ -40,9 +42,9 @@ async def test_a_wait_longer_than_the_timeout_is_not_a_failed_try(pool, operatio
     await pool.awaited.wait()
     await asyncio.sleep(0.15)
     assert not owners.target.received
-    pool.release()
+    pool.resize(1)
     assert (await running).state == "COMPLETED"
-    assert (owners.target.step_counts(), owners.attempts, pool.locked()) == ({"a": 2}, 1, False)
+    assert (owners.target.step_counts(), owners.attempts, pool.in_use) == ({"a": 2}, 1, 0)
 
 
 @pytest.mark.parametrize("reason", ["pool_busy", "drained"])
@@ -58,19 +60,18 @@ async def test_a_waiting_attempt_is_handed_back_with_nothing_in_doubt(
         owners.hand_back(at_once=False)
     ended = await running
     assert (ended.state, ended.reason, owners.node.intents) == ("PENDING", reason, {})
-    pool.release()
+    pool.resize(1)
     assert (await owners.run()).state == "COMPLETED"
     assert owners.target.step_counts() == {"a": 2}
 
 
 async def test_only_the_excess_of_the_process_with_most_waiters_gives_up() -> None:
-    long_waits, pool = LongWaits(slots=6), asyncio.Semaphore(0)
+    long_waits, pool = LongWaits(slots=6), SlotPool(0)
     waiters = [PoolWaiter(long_waits, ("test", name), long_ms=1) for name in "aaaaab"]
-    waits = [asyncio.create_task(waiter.acquire(pool)) for waiter in waiters]
+    waits = [asyncio.create_task(waiter.acquire(pool, Caller())) for waiter in waiters]
     async with asyncio.timeout(60):
         finished = asyncio.as_completed(waits)
-        assert [await next(finished), await next(finished)] == [False, False]
-        for _ in range(4):
-            pool.release()
-        admitted = await asyncio.gather(*waits)
+        assert [await next(finished), await next(finished)] == [None, None]
+        pool.resize(4)
+        admitted = [slot is not None for slot in await asyncio.gather(*waits)]
     assert (sum(admitted[:5]), admitted[5]) == (3, True)

@@ -68,7 +68,7 @@ async def attempt(load, *, moves=True, is_decided=None):
     # The next attempt would otherwise start before this one ended, and wait for its retry.
     load.now_ms += int((time.monotonic() - started_s) * 1_000) + 1
     monitor.close()
-    await load.packages.opened.close()
+    await load.packages.opened.clients.close()
     ended = load.node.ended
     return ended.reason if ended.state == "PENDING" else ended.state
 

@@ -71,4 +71,4 @@ async def test_an_unfinished_execution_holds_its_keys(shop):
     assert (await shop.run(READ, DEDUP)).result.values == []
     waiting = DEDUP[:-1] + ", in_progress: fail, retry: {max: 0}}"
     assert "has not finished" in (await shop.run(READ, waiting, state="FAILED")).result.error
-    await holder.packages.opened.close()
+    await holder.packages.opened.clients.close()

@@ -98,7 +98,7 @@ async def test_a_step_with_two_connections_gets_both_clients() -> None:
     first, second = await opened.client_of(opened.process.definition.steps[0])
     assert isinstance(first, Http)
     assert isinstance(second, File)
-    await opened.close()
+    await opened.clients.close()
 
 
 async def test_the_error_code_of_a_connection_that_cannot_open_reaches_the_process(

@@ -1,6 +1,5 @@
 """Opened processes, their clients, and secrets."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -12,20 +11,6 @@ from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
 from tests.adapters.worker.test_execution_host import FILES
 from tests.fakes import target as fake_target
-
-
-class Desk:
-    """A client that knows whether it was closed."""
-
-    is_closed = False
-
-    async def open(self) -> None: ...
-
-    async def close(self) -> None:
-        self.is_closed = True
-
-    async def test(self) -> str:
-        return "here"
 
 
 def given() -> tuple[ProcessCache, str, bytes]:
@@ -47,51 +32,6 @@ def test_changed_settings_reopen_the_process() -> None:
     first = packages.open(version, "test")
     packages.put("environment:test", settings.replace(b'"values":{}', b'"values":{"site":"A"}'))
     assert packages.open(version, "test") is not first
-
-
-async def test_clients_of_a_process_that_is_let_go_are_closed_after_its_last_user() -> None:
-    packages, version, settings = given()
-
-    def others() -> None:
-        """Enough other settings to let the first go."""
-        for site in (b"A", b"B"):
-            values = b'"values":{"site":"%b"}' % site
-            packages.put("environment:test", settings.replace(b'"values":{}', values))
-            with packages.using(version, "test"):
-                pass
-
-    with packages.using(version, "test") as first:
-        desk = first._clients["desk"] = Desk()
-        with packages.using(version, "test"):
-            others()
-        await packages.close_unused()
-        before = desk.is_closed
-    await packages.close_unused()
-    assert (before, desk.is_closed) == (False, True)
-    await packages.close()
-
-
-async def test_a_client_that_cannot_be_closed_keeps_no_other_one_open(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    class Silent(Desk):
-        """Its server has vanished, and it waits for its goodbye."""
-
-        async def close(self) -> None:
-            await asyncio.Event().wait()
-
-    class Broken(Desk):
-        async def close(self) -> None:
-            raise OSError("the socket is gone")
-
-    monkeypatch.setattr("molecule.worker.runtime.opened_process._CLOSE_S", 0.01)
-    packages, version, _ = given()
-    opened, last = packages.open(version, "test"), Desk()
-    opened._clients.update(silent=Silent(), broken=Broken(), last=last)
-    async with asyncio.timeout(60):
-        with pytest.raises(OSError):
-            await opened.close()
-    assert last.is_closed
 
 
 def test_an_environment_that_was_not_delivered_is_not_found() -> None:

@@ -133,9 +133,9 @@ async def test_a_credential_that_was_rotated_ends_no_more_when_the_old_one_does(
     give(known, 1, f"e30.{claims}.x")
     with known.using("v1", "test") as opened:
         await opened.client("key")
-    assert known.expiries() == {("test", "sign-key"): 1_900_000_000}
+    assert known.clients.expiries() == {("test", "sign-key"): 1_900_000_000}
     give(known, 2)
-    assert known.expiries() == {}
+    assert known.clients.expiries() == {}
 
 
 async def test_an_order_that_was_held_up_does_not_bring_an_old_value_back(

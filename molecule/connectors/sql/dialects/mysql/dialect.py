@@ -9,6 +9,7 @@ import asyncio
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import first_rows
@@ -92,6 +93,7 @@ class Mysql(ServerDialect):
             isolation_level="READ COMMITTED",
             connect_args={"async_creator_fn": connect, **self._connect_options()},
         )
+        event.listen(engine.sync_engine, "connect", _remember_login)
         event.listen(engine.sync_engine, "reset", _release_locks)
         return engine
 
@@ -115,6 +117,17 @@ class Mysql(ServerDialect):
             "needs_tls": self._server.tls in ("verify", "require"),
             "init_command": _SESSION.format(writer=self._server.writer),
         }
+
+    @property
+    def can_reset_sessions(self) -> bool:
+        """True, because the protocol has a command for it."""
+        return True
+
+    async def reset_session(self, connection: "AsyncConnection") -> bool:
+        """Drop variables, temporary tables and locks, and repeat the settings of the login."""
+        blocking: Any = connection.sync_connection
+        connection.info.clear()
+        return bool(await blocking.connection.driver_connection.reset())
 
     async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
         """Start a transaction that the server aborts if it stalls."""
@@ -323,6 +336,13 @@ def _declared(connection: "AsyncConnection", column: Mapping[Any, Any]) -> str:
 
 def _is_mariadb(connection: "AsyncConnection") -> bool:
     return bool(getattr(connection.dialect, "is_mariadb", False))
+
+
+def _remember_login(connection: Any, _record: Any) -> None:
+    from pymysql import MySQLError
+
+    with suppress(MySQLError):  # The sessions of such a server are replaced instead of reset.
+        connection.run_async(lambda driver: driver.remember_login())
 
 
 def _release_locks(connection: Any, record: Any, state: Any) -> None:

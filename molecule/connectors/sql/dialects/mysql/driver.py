@@ -13,6 +13,12 @@ from typing import Any, Final
 from molecule.model.encoding import json_nulls
 from molecule.model.encoding.exact_number import shortest_single
 
+_RESET_CONNECTION: Final = 0x1F
+_IDENTITY: Final = (
+    "SELECT DATABASE(), @@collation_connection, @@character_set_client, @@character_set_results "
+    "/*!80000 , CURRENT_ROLE() */ /*M! , CURRENT_ROLE() */"
+)
+"""Selects the state that some servers keep in a reset."""
 _VECTOR: Final = 242
 """The field type of MySQL 9's VECTOR, which the driver does not know."""
 
@@ -28,6 +34,7 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
     class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
         """Checks the server's TLS capability before it sends credentials."""
 
+        identity: object = None
         widened_columns: Sequence[int] = ()
         """The positions of FLOAT columns that the next streamed result repeats as DOUBLE."""
 
@@ -52,6 +59,25 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
         async def open(self) -> "TlsCheckingConnection":
             await self._connect()
             return self
+
+        async def remember_login(self) -> None:
+            """Record the state that `reset` must restore."""
+            await self.query(_IDENTITY)
+            self.identity = self._result.rows
+            await self.query("SELECT @@global.init_connect <> ''")
+            if self._result.rows[0][0]:
+                self.identity = None  # A reset would undo the server's own login script.
+
+        async def reset(self) -> bool:
+            """Reset the session, and return whether it now equals a new one."""
+            if self.identity is None:
+                return False
+            await self._execute_command(_RESET_CONNECTION, b"")
+            await self._read_ok_packet()
+            await self.query(f"{self.init_command}, NAMES utf8mb4, autocommit = 0")
+            await self.query("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+            await self.query(_IDENTITY)
+            return bool(self._result.rows == self.identity)
 
         def send_request(self, packet: bytes) -> None:
             """Send a complete packet, whose response the caller reads with `receive_packet`."""

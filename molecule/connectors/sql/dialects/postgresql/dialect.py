@@ -76,6 +76,15 @@ LOCK_ROWS: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
     FROM unnest(CAST({} AS text[])) AS name
 """
+_RESET: Final = (
+    "SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL; CLOSE ALL; UNLISTEN *; "
+    "DISCARD SEQUENCES; SELECT pg_catalog.pg_advisory_unlock_all(); {timeouts}; "
+    "SELECT WHERE pg_catalog.pg_my_temp_schema() = 0 "
+    "AND NOT EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql)"
+)
+"""Works like DISCARD ALL, but keeps the driver's prepared statements. It selects no row if the
+session has had temporary objects, to which those may refer, or has prepared its own.
+"""
 _SESSION_TIMEOUT: Final = "molecule_session_timeout_s"
 _TIMEOUT_SLACK: Final = 0.1
 """The part of a call's remaining time by which the session's statement timeout may be shorter."""
@@ -170,6 +179,18 @@ class Postgresql(ServerDialect):
             return _ASYNCPG_TLS[self._server.tls]
         return tls.create_context(self._server.ca)
 
+    @property
+    def can_reset_sessions(self) -> bool:
+        """False behind a pooler, where a reset could reach the session of another client."""
+        return not self.is_behind_pooler
+
+    async def reset_session(self, connection: "AsyncConnection") -> bool:
+        """Undo settings, roles, cursors and advisory locks in one round trip."""
+        blocking: Any = connection.sync_connection
+        timeout_s = connection.info.get(_SESSION_TIMEOUT)
+        reset = _RESET.format(timeouts=self._session_timeouts(timeout_s) if timeout_s else "")
+        return bool(await blocking.connection.driver_connection.execute(reset) == "SELECT 1")
+
     async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
         """Start a transaction that the server aborts when the call's time runs out."""
         connection.info.pop(_SESSION_TIMEOUT, None)  # A process's own statement may change it.
@@ -190,12 +211,15 @@ class Postgresql(ServerDialect):
         if slack_s / 10 <= remaining_s - connection.info.get(_SESSION_TIMEOUT, 0) <= slack_s:
             return
         timeout_s = remaining_s - slack_s / 2
-        await driver.execute(
+        await driver.execute(self._session_timeouts(timeout_s))
+        connection.info[_SESSION_TIMEOUT] = timeout_s
+
+    def _session_timeouts(self, timeout_s: float) -> str:
+        return (
             f"SET statement_timeout = {int(timeout_s * 1000)}; "
             f"SET lock_timeout = {self._server.lock_ms:d}; "
             f"SET idle_in_transaction_session_timeout = {_IDLE_TIMEOUT_MS}"
         )
-        connection.info[_SESSION_TIMEOUT] = timeout_s
 
     async def _set_timeouts(self, connection: "AsyncConnection", remaining_s: float) -> None:
         from sqlalchemy import text

@@ -68,12 +68,9 @@ class Sqlite(Dialect):
     read_only_query: str | None = None
     reports_interception = True
 
-    def __init__(
-        self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None
-    ) -> None:
+    def __init__(self, path: str, *, busy_ms: int, guard: OutboundGuard | None = None) -> None:
         self._path = path
         self._guard = guard
-        self._pool = pool
         self._busy_ms = busy_ms
         self._writer_lock = asyncio.Lock()
 
@@ -89,7 +86,7 @@ class Sqlite(Dialect):
 
         engine = create_async_engine(
             URL.create("sqlite+aiosqlite", database=self._path),
-            pool_size=self._pool,
+            pool_size=1,
             max_overflow=0,
             connect_args={
                 "timeout": self._busy_ms / 1000,

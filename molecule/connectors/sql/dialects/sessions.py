@@ -1,0 +1,122 @@
+"""Lend the sessions of a database to the calls of different processes.
+
+SQLAlchemy's pool cannot choose or close a particular connection. Each session is therefore a copy
+of the engine with a pool of its own, which never holds more than one connection.
+
+Invariant: a session is reset or replaced before another process uses it, whatever it has run.
+"""
+
+import asyncio
+import copy
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, nullcontext, suppress
+from typing import TYPE_CHECKING, Final
+
+from molecule.connectors.sql.dialects.base import WRITING_OPTION, Dialect
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.support.pools.logins import paced_login
+from molecule.connectors.support.pools.sessions import Pooled, SessionPool
+from molecule.connectors.support.pools.slots import SlotPool
+
+if TYPE_CHECKING:
+    from sqlalchemy.engine import ExceptionContext
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_RELEASE_S: Final = 2.0
+
+
+class DatabaseSessions:
+    """The sessions of one `sql` client."""
+
+    def __init__(
+        self, engine: "AsyncEngine", dialect: Dialect, slots: SlotPool, server: str
+    ) -> None:
+        from sqlalchemy import event
+
+        self._engine, self._dialect, self._server = engine, dialect, server
+        self._pool: SessionPool[AsyncEngine] = SessionPool(slots, lambda each: each.dispose())
+        self._releases: set[asyncio.Task[None]] = set()
+        self._first_login: asyncio.Lock | None = asyncio.Lock()
+        """The library inspects the server in its first login, and all others need the result."""
+        event.listen(engine.sync_engine, "handle_error", self._reconnect_after_failover)
+
+    async def close(self) -> None:
+        """Close all sessions."""
+        if self._releases:
+            await asyncio.wait(self._releases, timeout=_RELEASE_S)
+        await self._pool.close()
+
+    @asynccontextmanager
+    async def connection(self) -> AsyncIterator["AsyncConnection"]:
+        """Borrow a session that has no state of another process."""
+        async with self._pool.slots.slot():
+            pooled = await self._pool.borrow(prefers_new=not self._dialect.can_reset_sessions)
+            try:
+                connection = await self._reuse(pooled) or await self._log_in(pooled)
+            except BaseException:
+                self._pool.give_back(pooled, is_reusable=False)
+                raise
+            try:
+                yield connection
+            finally:
+                if isinstance(self._dialect, Postgresql) and not connection.in_transaction():
+                    # This sends nothing, so it needs no shielding task.
+                    await self._release(pooled, connection)
+                else:
+                    release = asyncio.create_task(self._release(pooled, connection))
+                    self._releases.add(release)
+                    release.add_done_callback(self._releases.discard)
+                    await asyncio.shield(release)
+
+    async def _release(self, pooled: Pooled["AsyncEngine"], connection: "AsyncConnection") -> None:
+        is_valid, is_closed = not connection.invalidated, False
+        try:
+            await connection.close()
+            is_closed = True
+        finally:
+            self._pool.give_back(pooled, is_reusable=is_valid and is_closed)
+
+    async def _reuse(self, pooled: Pooled["AsyncEngine"]) -> "AsyncConnection | None":
+        if pooled.session is None:
+            return None
+        if not pooled.is_foreign:
+            return await pooled.session.connect().start()
+        if not self._dialect.can_reset_sessions:
+            await pooled.session.dispose()
+            return None
+        connection, is_clean = await pooled.session.connect().start(), False
+        try:
+            with suppress(Exception):  # A new login is always clean, and reports a lasting fault.
+                is_clean = await self._dialect.reset_session(connection)
+        finally:
+            if not is_clean:
+                await connection.invalidate()
+                await connection.close()
+        return connection if is_clean else None
+
+    async def _log_in(self, pooled: Pooled["AsyncEngine"]) -> "AsyncConnection":
+        from sqlalchemy.ext.asyncio import AsyncEngine
+
+        if pooled.session is None:
+            engine = copy.copy(self._engine.sync_engine)
+            engine.pool = engine.pool.recreate()
+            pooled.session = AsyncEngine(engine)
+        async with self._first_login or nullcontext(), paced_login(self._server):
+            connection = await pooled.session.connect().start()
+        self._first_login = None
+        return connection
+
+    def _reconnect_after_failover(self, context: "ExceptionContext") -> None:
+        """Discard all sessions if one is lost, or if a write has reached a read-only server.
+
+        After a failover the address leads to the new primary, but open sessions stay on the former
+        one.
+        """
+        connection = context.connection
+        if connection is None:
+            return
+        is_write = connection.get_execution_options().get(WRITING_OPTION)
+        if is_write and self._dialect.is_read_only_error(context.original_exception):
+            context.is_disconnect = True
+        if context.is_disconnect and context.invalidate_pool_on_disconnect:
+            self._pool.discard_all()

@@ -1,0 +1,1 @@
+"""Share the calls and sessions of a connection between processes."""

@@ -1,0 +1,40 @@
+"""Identify the process on whose behalf the current task uses a shared client."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Final, NamedTuple
+
+
+class Caller(NamedTuple):
+    """A step of a process, or its trigger if `step` is empty."""
+
+    process: str = ""
+    step: str = ""
+    is_interactive: bool = False
+    """Whether the process answers requests, so that a client waits for this call."""
+
+
+_CURRENT: Final[ContextVar[tuple[Caller, object]]] = ContextVar("caller")
+_ANONYMOUS: Final = (Caller(), None)
+
+
+def current() -> Caller:
+    """Return the caller, which is anonymous outside an execution or trigger."""
+    return _CURRENT.get(_ANONYMOUS)[0]
+
+
+def has_slot_in(pool: object) -> bool:
+    """Return whether the current call has already been admitted to a pool."""
+    return _CURRENT.get(_ANONYMOUS)[1] is pool
+
+
+@contextmanager
+def acting_as(caller: Caller, *, admitted_to: object = None) -> Iterator[None]:
+    """Set the caller for the block, and for the tasks that it starts."""
+    previous = _CURRENT.get(_ANONYMOUS)
+    _CURRENT.set((caller, admitted_to))
+    try:
+        yield
+    finally:
+        _CURRENT.set(previous)

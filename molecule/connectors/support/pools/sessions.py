@@ -1,0 +1,181 @@
+"""Keep a client's sessions between calls, within the limits of its slots, and close idle ones."""
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final, Generic, TypeVar
+
+from molecule.connectors.support.pools import callers
+from molecule.connectors.support.pools.slots import SlotPool, decrement
+
+IDLE_S: Final = 10.0
+_CLOSE_S: Final = 2.0
+_Session = TypeVar("_Session")
+
+
+@dataclass(slots=True, eq=False)
+class Pooled(Generic[_Session]):
+    """A place in the pool. If `session` is None, the borrower logs in and sets it."""
+
+    process: str
+    generation: int
+    session: _Session | None = None
+    is_foreign: bool = False
+    """Whether another process used the session last, so that its state must be reset."""
+    idle_since_s: float = 0.0
+
+
+class SessionPool(Generic[_Session]):
+    """The sessions of one client. A borrower must hold one of `slots`."""
+
+    def __init__(
+        self, slots: SlotPool, close: Callable[[_Session], Awaitable[None] | None]
+    ) -> None:
+        self.count = 0
+        self._close = close
+        self._idle: list[Pooled[_Session]] = []
+        self._borrowed: Counter[str] = Counter()
+        self._closing: set[asyncio.Task[None]] = set()
+        self._generation = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self.use_slots(slots)
+
+    def use_slots(self, slots: SlotPool) -> None:
+        """Count the sessions towards these slots. No session may be open yet."""
+        self.slots, slots.keeps_sessions = slots, True
+
+    @property
+    def closing(self) -> int:
+        """The number of sessions that are being closed, which `count` includes."""
+        return len(self._closing)
+
+    async def borrow(self, *, prefers_new: bool = False) -> Pooled[_Session]:
+        """Return the session that the process used last, or another one, or room for a new one.
+
+        With `prefers_new`, the session of another process is taken only if the pool is full.
+        """
+        process = callers.current().process
+        while (pooled := self._find(process, prefers_new=prefers_new)) is None:
+            await self.slots.session_freed.wait()
+        pooled.is_foreign, pooled.process = pooled.process != process, process
+        self._borrowed[process] += 1
+        return pooled
+
+    def give_back(self, pooled: Pooled[_Session], *, is_reusable: bool) -> None:
+        """Keep a borrowed session for the next call, or close it."""
+        decrement(self._borrowed, pooled.process)
+        if not is_reusable or pooled.generation != self._generation:
+            self._discard(pooled)
+            return
+        loop = asyncio.get_running_loop()
+        pooled.idle_since_s = loop.time()
+        self._idle.append(pooled)
+        if self._timer is None:
+            self._timer = loop.call_later(IDLE_S, self._close_idle)
+        self.slots.notify_session_freed()
+
+    def close_spare(self, *, even_pinned: bool) -> bool:
+        """Start closing the session that has been idle longest; return False if there is none."""
+        spare = self._spare() or (self._idle[::-1] if even_pinned else [])
+        if spare:
+            self._idle.remove(spare[-1])
+            self._discard(spare[-1])
+        return bool(spare)
+
+    def discard_all(self) -> None:
+        """Close the idle sessions now, and the borrowed ones when they are returned."""
+        self._generation += 1
+        while self._idle:
+            self._discard(self._idle.pop())
+
+    async def close(self) -> None:
+        """Discard all sessions, and wait until the idle ones are closed."""
+        self.discard_all()
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if self._closing:
+            await asyncio.wait(self._closing)
+
+    def _find(self, process: str, *, prefers_new: bool) -> Pooled[_Session] | None:
+        pooled = next((each for each in reversed(self._idle) if each.process == process), None)
+        if pooled is None and not (prefers_new and self._has_room()):
+            pooled = next(iter(self._spare()), None)
+        if pooled is not None:
+            self._idle.remove(pooled)
+            return pooled
+        if not self._make_room():
+            return None
+        if not self.count:
+            self.slots.clients.append(self)
+        self.count += 1
+        return Pooled(process, self._generation)
+
+    def _has_room(self) -> bool:
+        limits = self.slots.session_limits()
+        return all(sum(each.count for each in clients) < limit for limit, clients in limits)
+
+    def _make_room(self) -> bool:
+        """Return whether a session may be opened now, closing an idle one of any client for it."""
+        is_strict = self.slots.is_strict
+        for limit, clients in self.slots.session_limits():
+            while sum(each.count for each in clients) >= limit:
+                if any(each.closing for each in clients):
+                    return False
+                if not any(each.close_spare(even_pinned=is_strict) for each in clients):
+                    # Only pinned sessions are idle, and a call must not wait for those.
+                    if is_strict or sum(each.borrowed for each in clients) >= limit:
+                        return False
+                    break
+        return True
+
+    @property
+    def borrowed(self) -> int:
+        """The number of sessions that calls are using."""
+        return self._borrowed.total()
+
+    def _spare(self) -> list[Pooled[_Session]]:
+        """Return the idle sessions that are not pinned, the most recently used first."""
+        pinned, spare = self.slots.pins.keys() - self._borrowed.keys(), []
+        for pooled in reversed(self._idle):
+            if pooled.process in pinned:
+                pinned.remove(pooled.process)
+            else:
+                spare.append(pooled)
+        return spare
+
+    def _close_idle(self) -> None:
+        loop = asyncio.get_running_loop()
+        for pooled in self._spare():
+            if loop.time() >= pooled.idle_since_s + IDLE_S:
+                self._idle.remove(pooled)
+                self._discard(pooled)
+        self._timer = None
+        if self._idle:
+            left_s = self._idle[0].idle_since_s + IDLE_S - loop.time()
+            self._timer = loop.call_later(max(left_s, IDLE_S / 10), self._close_idle)
+
+    def _discard(self, pooled: Pooled[_Session]) -> None:
+        closing = None if pooled.session is None else self._close(pooled.session)
+        if closing is None:
+            self._forget()
+            return
+        task = asyncio.create_task(_finish(closing))
+        self._closing.add(task)
+        task.add_done_callback(self._forget)
+
+    def _forget(self, task: asyncio.Task[None] | None = None) -> None:
+        if task is not None:
+            self._closing.remove(task)
+        self.count -= 1
+        if not self.count:
+            self.slots.clients.remove(self)
+        self.slots.notify_session_freed()
+
+
+async def _finish(closing: Awaitable[None]) -> None:
+    with suppress(Exception):  # The server may be gone, and nothing depends on its answer.
+        async with asyncio.timeout(_CLOSE_S):
+            await closing

@@ -1,0 +1,154 @@
+"""Processes share the sessions of a real database, but never their state."""
+
+import asyncio
+from contextlib import suppress
+
+import pytest
+import pytest_asyncio
+
+from molecule.connectors.support.pools import sessions
+from molecule.connectors.support.pools.callers import Caller, acting_as
+from molecule.connectors.support.pools.slots import ServerSlots, SlotPool
+from molecule.model.errors import StepError
+from tests.components import postgresql_server
+from tests.components.builders import a_call
+from tests.connectors import mariadb_server
+from tests.connectors.sql_steps import opened, query
+from tests.fakes.loads import Load
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+PID = "SELECT pg_backend_pid() AS v"
+OPEN = "SELECT pid FROM pg_stat_activity WHERE application_name = 'molecule'"
+
+
+@pytest_asyncio.fixture(loop_scope="module", scope="module")
+async def postgresql():
+    async with postgresql_server.running() as server:
+        await server.run("CREATE SEQUENCE ids", "CREATE TABLE orders (id serial, name text)")
+        yield server
+
+
+@pytest_asyncio.fixture(loop_scope="module", scope="module")
+async def mariadb():
+    async with mariadb_server.running() as server:
+        yield server
+
+
+async def read(client, process, statement):
+    """Return the statement's only value, or None if the database refuses it."""
+    with acting_as(Caller(process)), suppress(StepError):
+        return (await query(client, statement))[0]["v"]
+    return None
+
+
+async def check_isolation(client, change, value):
+    statement = f"SELECT {value} AS v"
+    clean = await read(client, "b", statement)
+    with acting_as(Caller("a")):
+        async with client.write_transaction(a_call()) as connection:
+            await connection.exec_driver_sql(change)
+    assert await read(client, "a", statement) != clean
+    assert await read(client, "b", statement) == clean
+    assert await read(client, "b", "SELECT 1 AS v") == 1
+
+
+@pytest.mark.parametrize(
+    ("change", "value"),
+    [
+        ("SET search_path = other", "current_setting('search_path')"),
+        ("SET app.tenant = 'a'", "nullif(current_setting('app.tenant', true), '')"),
+        ("SET application_name = 'a'", "current_setting('application_name')"),
+        ("SET ROLE pg_monitor", "current_user::text"),
+        ("SET SESSION AUTHORIZATION pg_monitor", "session_user::text"),
+        ("CREATE TEMP TABLE mine AS SELECT 1 AS n", "(SELECT n FROM mine)"),
+        ("SELECT pg_advisory_lock(7)", "(SELECT count(*) FROM pg_locks WHERE objid = 7)"),
+        ("SELECT nextval('ids')", "lastval()"),
+        ("LISTEN news", "(SELECT count(*) FROM pg_listening_channels())"),
+        ("PREPARE p AS SELECT 1", "(SELECT count(*) FROM pg_prepared_statements WHERE from_sql)"),
+    ],
+)
+async def test_postgresql_state_stays_with_its_process(postgresql, change, value):
+    async with opened(postgresql.settings(pool=1)) as client:
+        await check_isolation(client, change, value)
+
+
+@pytest.mark.parametrize(
+    ("change", "value"),
+    [
+        ("SET @tenant = 1", "@tenant"),
+        ("SET time_zone = '+02:00'", "@@time_zone"),
+        ("SET NAMES latin1", "@@collation_connection"),
+        ("USE information_schema", "DATABASE()"),
+        ("CREATE TEMPORARY TABLE mine AS SELECT 1 AS n", "(SELECT n FROM mine)"),
+        ("DO GET_LOCK('mine', 0)", "IS_FREE_LOCK('mine')"),
+    ],
+)
+async def test_mariadb_state_stays_with_its_process(mariadb, change, value):
+    async with opened(mariadb_server.settings(mariadb, pool=1)) as client:
+        await check_isolation(client, change, value)
+
+
+async def test_a_reset_mariadb_session_has_the_settings_of_its_login(mariadb):
+    statement = (
+        "SELECT CONCAT_WS(' ', CONNECTION_ID(), @@sql_mode, @@autocommit, @@tx_isolation, "
+        "@@time_zone, @molecule_writer) AS v"
+    )
+    async with opened(mariadb_server.settings(mariadb)) as client:
+        first = await read(client, "a", statement)
+        assert "READ-COMMITTED" in first
+        assert await read(client, "b", statement) == first
+
+
+async def test_sqlite_state_stays_with_its_process(tmp_path):
+    async with opened(f'{{url: "sqlite:///{tmp_path}/a.db", pool: 1}}') as client:
+        await check_isolation(client, "CREATE TEMP TABLE t AS SELECT 1 AS n", "(SELECT n FROM t)")
+
+
+async def test_many_processes_log_in_a_few_times_and_idle_sessions_close(postgresql, monkeypatch):
+    async with opened(postgresql.settings()) as client:
+        pids = set(await asyncio.gather(*(read(client, f"p{n}", PID) for n in range(100))))
+        assert None not in pids
+        assert len(pids) <= 4
+    monkeypatch.setattr(sessions, "IDLE_S", 0.01)
+    async with opened(postgresql.settings()) as client, asyncio.timeout(60):
+        assert await read(client, "a", PID)
+        while (await postgresql.run(OPEN))[0]:  # noqa: ASYNC110 - the server must be asked
+            await asyncio.sleep(0.2)
+
+
+async def test_connections_to_one_server_close_each_others_idle_sessions(postgresql):
+    server, settings = ServerSlots(2), postgresql.settings()
+    async with opened(settings) as a, opened(settings) as b, opened(settings) as c:
+        for client in (a, b, c):
+            await client.close()
+            client.use_slots(SlotPool(4, server))
+            await client.open()
+
+        async def sessions_after_a_call(client, process):
+            assert await read(client, process, PID)
+            return sum(pool.sessions for pool in server.pools)
+
+        calls = (sessions_after_a_call(client, name) for client in (a, b, c) for name in "xyz")
+        assert max(await asyncio.gather(*calls)) == 2
+
+
+async def test_an_execution_keeps_its_session_while_another_process_uses_the_pool(postgresql):
+    load = Load(
+        """steps:
+        - {id: add, type: sql.insert, connection: db, table: orders}
+        - {id: id, type: sql.query, connection: db, statement: "SELECT lastval() AS id"}""",
+        {"db": ("sql", postgresql.settings(pool=1))},
+        {"name": "first"},
+    )
+    answer, others = load.node.call, []
+
+    async def interfere(message):
+        client = await load.packages.opened.client("db")
+        with acting_as(Caller("api", is_interactive=True)):
+            others.extend(await query(client, PID))
+        return await answer(message)
+
+    load.node.call = interfere
+    assert (await load.outcome()).values == [{"id": 1}]
+    assert others
