@@ -27,7 +27,7 @@ _BEFORE_VALUE: Final = frozenset({"", *"([,:;?=", ":="})
 _AFTER_VALUE: Final = frozenset({"", *")]},:;?=!", "and", "or", "in"})
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Token:
     """One token of an expression and its offset in the source."""
 

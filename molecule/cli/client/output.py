@@ -23,6 +23,8 @@ OutputOption = Annotated[
 ]
 """The `--output` option of a command that needs no cluster."""
 
+_LAID_OUT_ROWS_MAX: Final = 200
+"""Rich needs half a millisecond for each row, so longer tables are padded directly if they fit."""
 _PIPE_WIDTH: Final = 200
 SHORT_VERSION_LENGTH: Final = 12
 _VERSION_FIELDS: Final = frozenset({"version", "replaced"})
@@ -62,15 +64,31 @@ def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> No
     if not rows:
         print_status("none")
         return
+    cells = [[format_value(column, row.get(column)) for column in columns] for row in rows]
+    if len(rows) > _LAID_OUT_ROWS_MAX and _print_padded([list(map(_heading, columns)), *cells]):
+        return
     from rich.box import SIMPLE_HEAD
     from rich.table import Table
 
     rich_table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False)
     for column in columns:
         rich_table.add_column(_heading(column), overflow="fold")
-    for row in rows:
-        rich_table.add_row(*(format_value(column, row.get(column)) for column in columns))
+    for row in cells:
+        rich_table.add_row(*row)
     console().print(rich_table)
+
+
+def _print_padded(rows: Sequence[Sequence[str]]) -> bool:
+    """Print a heading and its rows. Return False instead if a cell needs wrapping or measuring."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = ["   ".join(map(str.ljust, row, widths)) for row in rows]
+    target, text = console(), "".join(lines)
+    if len(lines[0]) > target.width or target.options.ascii_only:
+        return False
+    if not (text.isascii() and text.isprintable()):
+        return False
+    print("\n".join([lines[0], "─" * len(lines[0]), *lines[1:]]))
+    return True
 
 
 def print_fields(record: Mapping[str, Any]) -> None:

@@ -1,5 +1,6 @@
 """Collect the network dependencies of deployed processes and notification routes."""
 
+import asyncio
 import hashlib
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -76,8 +77,11 @@ class InventoryReader:
         self._cache: OrderedDict[tuple[str, str], list[Dependent]] = OrderedDict()
         """By the digest of the settings that it reads, and version. The routes have no version."""
 
-    async def read(self, environments: Iterable[str]) -> Inventory:
-        """Return the dependencies of the environments. Raises `Unavailable` without a worker."""
+    async def read(self, environments: Iterable[str], *, pause_s: float = 0.0) -> Inventory:
+        """Return the dependencies of the environments. Raises `Unavailable` without a worker.
+
+        `pause_s` is the time left to other work before each version that must be compiled.
+        """
         inventory = Inventory()
         for environment in sorted(environments):
             if not self._state().runs_here(environment):
@@ -97,6 +101,7 @@ class InventoryReader:
             for version in sorted(versions, key=lambda each: each.process):
                 package = partial(self._sources.package, version)
                 own = decoded.digest(version.process, (each.connection for each in version.gates))
+                await asyncio.sleep(0 if (own, version.id) in self._cache else pause_s)
                 found = await self._cached((own, version.id), package, settings)
                 if not found:
                     inventory.warnings.append(

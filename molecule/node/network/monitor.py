@@ -20,6 +20,8 @@ from molecule.telemetry.metrics.network_metrics import NetworkMetrics
 
 _log = structlog.get_logger()
 
+_COMPILE_PAUSE_S: Final = 0.03
+"""A new leader compiles every process, which must not delay the triggers that are starting."""
 _CHECK_INTERVAL_MS: Final = 10_000
 """How often to check for new deployments and for probes that are due."""
 
@@ -67,7 +69,8 @@ class NetworkMonitor:
             await self._publish(())
             return
         if (inputs := _inventory_inputs(state)) != self._inputs:
-            self._inventory, self._inputs = await self._reader.read(state.environments), inputs
+            self._inventory = await self._reader.read(state.environments, pause_s=_COMPILE_PAUSE_S)
+            self._inputs = inputs
             self._coordinator.retain(self._inventory.endpoints)
         endpoints = itertools.islice(self._inventory.endpoints, ENDPOINTS_MAX)
         for batch in probe_messages.batches(filter(self._is_due, endpoints)):

@@ -70,6 +70,8 @@ _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
 _INTERNAL_TRIGGERS: Final = frozenset({"process", "queue", "schedule", "site"})
 """The triggers that read only the cluster's own state, and so have no input to release."""
+_QUEUE_TRIGGERS: Final = _INTERNAL_TRIGGERS - {"schedule"}
+_TIMER_ERROR_S: Final = 0.005
 _CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
 
 
@@ -89,6 +91,7 @@ class TriggerRunner(TriggerContext):
     _process_stamper: ProcessStamper | None = None
     _keeps_field_order = False
     _has_external_source = True
+    _polls_queue = False
 
     def __init__(self, order: w.RunTrigger, services: Services) -> None:
         self._order = order
@@ -154,6 +157,7 @@ class TriggerRunner(TriggerContext):
             self.stamper = self._process_stamper = opened.process.stamper
             self._keeps_field_order = node.keeps_field_order
             self._has_external_source = node.type not in _INTERNAL_TRIGGERS
+            self._polls_queue = node.type in _QUEUE_TRIGGERS
             self.tables = opened.process.tables
             self.destinations = _destinations(opened)
             self.connection_key = _connection_key(opened, node.connection)
@@ -433,6 +437,10 @@ class TriggerRunner(TriggerContext):
         self.health.end_poll(now_ms=self.now_ms())
         self.health.expect_poll(at_ms=int(min(self.now_ms() + seconds * 1000, instants.MS_MAX)))
         self._restart_watch(idle_s=seconds)
+        if self._polls_queue and 0 < seconds <= 1:
+            # Polls at the same instant share one quorum round, however many queues are idle.
+            elapsed_s = (asyncio.get_running_loop().time() + _TIMER_ERROR_S) % seconds
+            seconds += _TIMER_ERROR_S - elapsed_s
         await asyncio.sleep(seconds)
         await self._hold_back("poll")
 

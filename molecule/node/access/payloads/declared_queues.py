@@ -19,6 +19,8 @@ _LITERAL: Final = r"""\b(?:%s)["']?: *["']?([\w.-]+)["']? *(?:[,}#]|\r?$)"""
 
 def literal_names(source: str, fields: str = "queue") -> set[str]:
     """Return the values without a template that a process file gives to `fields`, a pattern."""
+    if not re.search(fields, source):  # This is much faster, and most processes have none.
+        return set()
     return set(re.findall(_LITERAL % fields, source, re.ASCII | re.MULTILINE))
 
 

@@ -173,3 +173,14 @@ async def test_settings_that_nobody_named_are_not_taken_from_the_others(node: On
         await PackageCache.for_voter(stored, node.limits, elsewhere).needed_by(
             w.ToWorker(request=w.WorkerRequest(door=door))
         )
+
+
+async def test_a_resent_trigger_does_not_bring_back_old_settings(node: OneNode) -> None:
+    known, trigger = packages(node), w.ToWorker(run_trigger=RUN_TRIGGER)
+    await known.needed_by(trigger)
+    await put_others(node)
+    later = w.ToWorker(run=RUN)
+    later.run.environment_digest = OTHERS_DIGEST
+    await known.needed_by(later)
+    with pytest.raises(NotFound):
+        await known.needed_by(trigger)

@@ -2,6 +2,7 @@
 
 import asyncio
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -9,6 +10,7 @@ from molecule.api.http.retry import RetryTiming
 from molecule.api.ingress.route_table import RouteTable
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, Unavailable
+from molecule.model.naming import http_path
 from molecule.wire.v1.door_pb2 import ReadReply, ReadRequest
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.fakes.virtual_time import VirtualTime
@@ -111,3 +113,17 @@ async def test_a_listener_missing_only_from_the_local_replica_is_found() -> None
 
     (route, _) = await routes.find("POST", KNOWN)
     assert route.process == "echo"
+
+
+async def test_a_request_is_compared_only_with_routes_that_may_match(monkeypatch) -> None:
+    paths = [*(f"/api-{number}/{{id}}" for number in range(200)), "/{kind}/7", "/orders/{id}"]
+    table = {"items": [a_listener(path=path) for path in paths], "revision": "r1"}
+    time, node_client = Shared(), FakeGatewayService(resources={"listeners": table})
+    routes = RouteTable(node_client, Limits(), time.retry_timing())
+    await routes.find("POST", KNOWN)
+    time.now_s += 3_600
+    node_client.resources = {"listeners": {"revision": "r1"}}
+    monkeypatch.setattr(http_path, "match", match := Mock(wraps=http_path.match))
+
+    route, parameters = await routes.find("POST", KNOWN)
+    assert (route.path, parameters, match.call_count) == ("/orders/{id}", {"id": "7"}, 2)
