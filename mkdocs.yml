@@ -71,6 +71,7 @@ nav:
           - Helm values: operations/chart.md
           - operations/firewalls.md
           - operations/sizing.md
+          - operations/workers.md
       - Hybrid deployment:
           - hybrid/README.md
           - hybrid/sites.md

@@ -29,7 +29,13 @@ NODE_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 Name = Annotated[str, Field(pattern=NODE_NAME)]
 
 _MAY_BE_ZERO: Final = frozenset(
-    {"cpu_slice_ms", "volatile_grace_ms", "volatile_sample_every", "volatile_steps_recorded_max"}
+    {
+        "cpu_slice_ms",
+        "worker_stall_ms_max",
+        "volatile_grace_ms",
+        "volatile_sample_every",
+        "volatile_steps_recorded_max",
+    }
 )
 """Limits for which 0 means "none" and cannot be mistaken for "unlimited"."""
 
@@ -174,8 +180,10 @@ class NodeConfig(Settings):
     slots: int = Field(
         128, ge=1, le=10_000, description="Maximum number of concurrent executions on this node."
     )
-    workers: int = Field(1, ge=1, le=64)
-    """Number of worker processes."""
+    workers: int = Field(0, ge=0, le=64)
+    """A fixed number of worker processes, which all run every kind of work. With 0, the node starts
+    workers on demand, and runs loads apart from requests and triggers.
+    """
     tls: TlsFiles
     """Files for TLS between nodes: `ca`, `certificate` and `key`."""
     http_tls: TlsFiles | None = Field(

@@ -68,8 +68,8 @@ voters:
     annotations: {}
   # Maximum number of concurrent executions per voter.
   slots: 128
-  # Number of worker processes per voter.
-  workers: 1
+  # Number of worker processes per voter; 0 starts them on demand.
+  workers: 0
   # Node labels of the voters, which a process's `placement` can select.
   labels: {}
   resources:
@@ -104,8 +104,8 @@ workers:
   replicas: 0
   # Maximum number of concurrent executions per worker node.
   slots: 128
-  # Number of worker processes per worker node.
-  workers: 1
+  # Number of worker processes per worker node; 0 starts them on demand.
+  workers: 0
   # Port of the worker nodes' [probes and metrics](../../docs/reference/metrics.md#worker-nodes).
   # Set it to 0, which turns both off, for an image before 0.4.0 whose tag is not its version.
   healthPort: 7480

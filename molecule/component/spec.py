@@ -358,6 +358,8 @@ class Spec:
     """True if a plain step honors `timeout`. Operations always do."""
     slow: bool = False
     """True if a plain step can be slow, so it never runs on the worker's event loop."""
+    may_block: bool = field(default=False, kw_only=True)
+    """True if a native library may hold the interpreter, so the process runs in a load worker."""
     streams: bool = False
     """True if a plain step can split stored bytes incrementally (see `streaming_split.py`)."""
     runs_always: bool = False

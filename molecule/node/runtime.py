@@ -29,6 +29,7 @@ from molecule.node.agent.in_process_leader_session import LocalSession
 from molecule.node.agent.registration import wait_for_replica
 from molecule.node.agent.service import Agent, LeaderSession
 from molecule.node.agent.supervisor_channel import SupervisorChannel
+from molecule.node.agent.worker_processes import WorkerProcesses
 from molecule.node.certificates import node_certificate
 from molecule.node.certificates.manager import create_manager
 from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
@@ -304,6 +305,7 @@ class Runtime:
             memory_sample_s=config.limits.worker_memory_sample_ms / 1000,
             report_s=config.limits.report_ms_max / 1000,
             supervisor=SupervisorChannel(launch.control_fd),
+            processes=WorkerProcesses(launch.socket_path),
             forwarder=self._forwarder,
             leader=self._leader_id,
             open_session=self._open_session,
@@ -339,7 +341,11 @@ class Runtime:
             limits=config.limits,
         )
         self._workers = WorkerStreams(
-            request_handler, self._packages.needed_by, config.limits, worker_metrics
+            request_handler,
+            self._packages.needed_by,
+            config.limits,
+            worker_metrics,
+            is_stalled=self._agent.core.pool.is_stalled,
         )
         self._volatile = VolatileComponents(
             config,

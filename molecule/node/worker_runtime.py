@@ -19,6 +19,7 @@ from molecule.model.naming.ids import Digest
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.service import Agent, LeaderSession
 from molecule.node.agent.supervisor_channel import SupervisorChannel
+from molecule.node.agent.worker_processes import WorkerProcesses
 from molecule.node.certificates import node_certificate
 from molecule.node.certificates.manager import create_manager
 from molecule.node.documents.package_cache import PackageCache
@@ -159,6 +160,7 @@ class WorkerRuntime:
             memory_sample_s=limits.worker_memory_sample_ms / 1000,
             report_s=limits.report_ms_max / 1000,
             supervisor=SupervisorChannel(launch.control_fd),
+            processes=WorkerProcesses(launch.socket_path),
             forwarder=self._forwarder,
             leader=self._leader_id,
             open_session=self._open_session,
@@ -186,7 +188,11 @@ class WorkerRuntime:
             standby=standby_barrier.at_leader(self._leader_id, self._clients.await_standby),
         )
         self._workers = WorkerStreams(
-            request_handler, packages.needed_by, limits, self._metrics_relay
+            request_handler,
+            packages.needed_by,
+            limits,
+            self._metrics_relay,
+            is_stalled=self._agent.core.pool.is_stalled,
         )
 
     async def run(self) -> None:

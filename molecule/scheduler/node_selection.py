@@ -10,7 +10,7 @@ more executions than it has free slots.
 from collections import Counter
 from dataclasses import dataclass
 
-from molecule.cluster.rules.scheduling import placement, run_queues
+from molecule.cluster.rules.scheduling import placement, reserved_slots, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Node, Version
 from molecule.cluster.state.execution import NO_NODE, Execution
 from molecule.config import Timing
@@ -41,6 +41,7 @@ class NodeSelector:
     """Chooses nodes during one planning pass, counting its own assignments as used slots."""
 
     __slots__ = (
+        "_assigned",
         "_leaving",
         "_nodes",
         "_of_process",
@@ -75,13 +76,22 @@ class NodeSelector:
         self._taken = {node.id: len(node.held) for node in self._nodes}
         self._of_process: dict[ProcessName, Counter[NodeId]] = {}
         self._state = state
+        self._assigned = Counter[tuple[NodeId, DeploymentName]]()
         self._pool_room: dict[tuple[NodeId, DeploymentName], int] | None = None
 
-    def choose(self, environment: str, version: Version, *, only: NodeId = NO_NODE) -> Choice:
+    def choose(
+        self,
+        environment: str,
+        version: Version,
+        *,
+        only: NodeId = NO_NODE,
+        is_awaited: bool = False,
+    ) -> Choice:
         """Choose a node for one execution of `version`. If `only` is set, consider no other."""
         required = placement.requirements(self._state, environment, version)
         reasons = {
             node.id: self._ineligible_reason(environment, version, required, node, only)
+            or self._reserve_reason(node, (environment, version.process), is_awaited=is_awaited)
             for node in self._nodes
         }
         eligible = [node for node in self._nodes if not reasons[node.id]]
@@ -97,6 +107,7 @@ class NodeSelector:
     def reserve_slot(self, node: Node, process: ProcessName, environment: str) -> None:
         """Count one slot of `node` as used for the rest of this pass."""
         self._taken[node.id] += 1
+        self._assigned[node.id, (environment, process)] += 1
         if self._pool_room and (key := (node.id, (environment, process))) in self._pool_room:
             self._pool_room[key] -= 1
         if process in self._of_process:
@@ -115,6 +126,19 @@ class NodeSelector:
     def has_free_slot(self) -> bool:
         """Return whether any node has a free slot."""
         return any(self._free_slots(node) > 0 for node in self._nodes)
+
+    def has_unreserved_slot(self) -> bool:
+        """Return whether any node has a free slot for an execution without a waiting caller."""
+        return any(self._free_slots(one) > 0 and self._is_below_reserve(one) for one in self._nodes)
+
+    def _is_below_reserve(self, node: Node) -> bool:
+        return self._taken[node.id] < node.slots - reserved_slots.count(self._state, node)
+
+    def _reserve_reason(self, node: Node, name: DeploymentName, *, is_awaited: bool) -> str:
+        if self._is_below_reserve(node):
+            return ""
+        remaining = reserved_slots.remaining_for(self._state, node, name) if is_awaited else 0
+        return "" if remaining > self._assigned[node.id, name] else "full"
 
     def _free_slots(self, node: Node) -> int:
         if not node.is_schedulable or self._quiet[node.id] or node.id == self._leaving:
@@ -225,7 +249,10 @@ def explain(
     )
     held_for = execution.progress.held_for if execution.progress is not None else NO_NODE
     choice = selector.choose(
-        execution.environment, run_queues.version_of(state, execution), only=held_for
+        execution.environment,
+        run_queues.version_of(state, execution),
+        only=held_for,
+        is_awaited=execution.has_waiting_caller,
     )
     return choice.not_chosen
 

@@ -283,6 +283,9 @@ def _assignments(
     if not selector.has_free_slot():
         return
     open_ = _open_lanes(state)
+    if not selector.has_unreserved_slot():
+        heads = ((lane, state.executions[next(iter(state.lanes[lane]))]) for lane in open_)
+        open_ = [lane for lane, head in heads if head.has_waiting_caller]
     yield from tenant_share.interleave(
         state, open_, lambda own: _tenant_assignments(state, own, selector, moment, limits=limits)
     )
@@ -351,10 +354,15 @@ class _LaneCursors:
             if not candidates:
                 return None, None
             execution = min(candidates, key=lambda head: (not head.attempts, head.ready_serial))
+            if not (execution.has_waiting_caller or selector.has_unreserved_slot()):
+                return None, None
             lane = run_queues.lane_of(execution)
             held_for = execution.progress.held_for if execution.progress is not None else NO_NODE
             choice = selector.choose(
-                execution.environment, run_queues.version_of(self._state, execution), only=held_for
+                execution.environment,
+                run_queues.version_of(self._state, execution),
+                only=held_for,
+                is_awaited=execution.has_waiting_caller,
             )
             if choice.node is not None or held_for:
                 del self._first[lane]

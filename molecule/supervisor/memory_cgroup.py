@@ -6,6 +6,7 @@ worker's usage itself. This module uses only the standard library.
 Invariant: if cgroups are unavailable or not permitted, workers run without one and nothing raises.
 """
 
+import asyncio
 import contextlib
 import os
 from collections.abc import Iterator
@@ -73,6 +74,14 @@ class MemoryCgroup:
         """Delete the cgroup after its process has exited."""
         with contextlib.suppress(OSError):
             self._folder.rmdir()
+
+    async def remove_when_empty(self) -> None:
+        """Delete the cgroup, waiting briefly for the worker's children to exit too."""
+        for delay_s in (0.02, 0.2, 1.0, 0):
+            self.remove()
+            if not self._folder.exists():
+                return
+            await asyncio.sleep(delay_s)
 
     def _set(self, file: str, value: str) -> bool:
         return _write(self._folder / file, value)

@@ -225,8 +225,9 @@ class Supervisor:
         message = {"worker_died": worker, "pid": process.pid, "exit": code}
         if group is not None:
             message["out_of_memory"] = group.out_of_memory()
-            group.remove()
         await self._notify_node(message)
+        if group is not None:
+            await group.remove_when_empty()
 
     async def _notify_node(self, message: Mapping[str, object]) -> None:
         if self._control is None:

@@ -1,6 +1,8 @@
 """The entry point of a worker process, started only by the supervisor (`molecule.serve`)."""
 
+from molecule.support import lease_watchdog
 from molecule.telemetry import startup_tuning
+from molecule.worker.node_client.watchdog_client import Watchdog
 
 # isort: split
 import asyncio
@@ -89,6 +91,18 @@ def _load_design(services: Services) -> Design:
     return partial(tasks.run, services=live)
 
 
+def _armed_lease(limits: Limits, worker: str) -> Lease:
+    lease = Lease()
+    lease.arm()
+    if limits.worker_stall_ms_max:
+        address = lease_watchdog.address(os.environ["MOLECULE_LOCAL_SOCKET"], worker)
+        try:
+            lease.allow_stalls(Watchdog(address), stall_us=limits.worker_stall_ms_max * 1_000)
+        except OSError as error:
+            _log.warning("watchdog_not_started", worker=worker, reason=str(error))
+    return lease
+
+
 async def _run(
     config: NodeConfig, worker: str, redactor: Redactor, spans: SpanRecorder | None
 ) -> None:
@@ -105,8 +119,7 @@ async def _run(
         raise
     startup_tuning.freeze_heap(objects=_GC_THRESHOLD_OBJECTS)
     stream = NodeStream(MessageQueue(config.limits))
-    lease = Lease()
-    lease.arm()
+    lease = _armed_lease(config.limits, worker)
     timing = config.effective_timing
     vault = Vault.of_node(config)
     NODE.keep(config)
@@ -133,7 +146,7 @@ async def _run(
         limits=config.limits,
         settle_ms=timing.lease_ms + timing.lease_margin_ms,
         caches=Caches(config.limits),
-        long_waits=LongWaits(config.slots // config.workers),
+        long_waits=LongWaits(config.slots // (config.workers or 1)),
         metrics=WorkerMetrics(stream.send, node=config.id, spans=spans),
     )
     host = WorkerHost(stream, services, registry, _dry_run, partial(_design, services))

@@ -8,6 +8,7 @@ node process ends.
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Final
@@ -112,6 +113,8 @@ class WorkerHost:
             resident_bytes=kernel_lease.resident_bytes(),
             running=running,
             complete=True,
+            cpu_us=time.process_time_ns() // 1_000,
+            requests=len(self._requests),
             triggers=self._triggers.take_statuses(),
             suspected_connections=self._services.connections.suspected(),
         )

@@ -1,9 +1,10 @@
 """A misbehaving step, installed as an extension through an entry point.
 
 The document selects the behaviour: `die` crashes the worker, `eat` exhausts memory, and `sleep`
-blocks without being interruptible.
+blocks without being interruptible. `hold` also keeps the interpreter from other threads.
 """
 
+import ctypes
 import os
 import signal
 import time
@@ -40,6 +41,9 @@ class Trouble:
             time.sleep(0.02)
         if asked == "sleep":
             time.sleep(float(document.value["seconds"]))
+        if asked == "hold":
+            seconds = document.value["seconds"]
+            ctypes.PyDLL(None).system(f"sleep {seconds:d}".encode())
         return Emit(None, document)
 
 

@@ -37,6 +37,7 @@ async def troubled(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Cl
         patch.setenv("PYTHONPATH", misbehaving_step.install(folder / "extension"))
         patch.setenv("MOLECULE_LIMITS__WORKER_MEMORY_BYTES_MAX", str(_MEMORY_MAX))
         patch.setenv("MOLECULE_LIMITS__OWN_WORKER_MEMORY_BYTES_MAX", str(_MEMORY_MAX))
+        patch.setenv("MOLECULE_LIMITS__WORKER_IDLE_MS_MAX", "1000")
         async with Cluster(folder) as cluster:
             await cluster.deployed(_FILES, "poison")
             yield cluster
@@ -196,3 +197,12 @@ async def shared_only(cluster: Cluster, node: str) -> None:
         return len(cluster.members(node, "worker")) <= 1 or None
 
     await poll_until(look, what=f"{node} has shared workers only", within_s=120)
+
+
+async def test_a_step_that_holds_the_interpreter_interrupts_nothing(troubled: Cluster) -> None:
+    blocking = await said(troubled, "trouble", "blocking", do="hold", seconds=10)
+    name = troubled.name("beside")
+    others = await troubled.accepted_many("trouble", [f"{name}.{number}" for number in range(12)])
+    for execution in (blocking, *others):
+        ended = await troubled.ended(execution, within_s=120)
+        assert (ended["state"], ended["attempts"]) == ("COMPLETED", 1)

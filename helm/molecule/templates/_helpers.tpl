@@ -146,7 +146,10 @@ own limit first. The minimum is 256 MiB, because an idle worker already uses 100
 {{- $bytes := include "molecule.bytes" (get $most "memory") | int64 -}}
 stop_drain_ms_max: {{ mul .root.Values.drainSeconds 1000 }}
 {{- if $bytes }}
-worker_memory_bytes_max: {{ min 4294967296 (max 268435456 (div $bytes (mul 2 .of.workers))) }}
+worker_memory_bytes_max: {{ min 4294967296 (max 268435456 (div $bytes (mul 2 (max 1 .of.workers)))) }}
+{{- if not .of.workers }}
+all_workers_memory_bytes_max: {{ max 536870912 (div (mul $bytes 3) 4) }}
+{{- end }}
 own_worker_memory_bytes_max: {{ min 2147483648 (max 268435456 (div $bytes 4)) }}
 {{- end }}
 {{- end }}

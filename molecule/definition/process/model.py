@@ -166,6 +166,11 @@ class StepNode:
         return self.connections[0] if self.connections else None
 
     @property
+    def reads_batches(self) -> bool:
+        """Whether the operation declares that it can read a long list in batches."""
+        return getattr(self.component, "reads_batches", False)
+
+    @property
     def has_more_connections(self) -> bool:
         """Whether the step serves several connections of one connector."""
         is_declared = self.spec.fields.get("more_connections") is MORE_CONNECTIONS

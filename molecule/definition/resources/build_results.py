@@ -146,6 +146,11 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.DECLARES_RESPONSES: bool(trigger.api and trigger.api.declares_responses),
         version_traits.SCHEDULED + times: bool(times),
         version_traits.REPLICATES: trigger.type == "sql.replicate",
+        version_traits.READS_LIST: trigger.type == "sql.replicate"
+        or any(rereads.reads.values())
+        or any(step.reads_batches for step in steps),
+        version_traits.MAY_BLOCK: any(step.spec.may_block for step in steps),
+        version_traits.USES_WORKER_CACHE: any(step.spec.inside == "worker" for step in steps),
     }
     return tuple(name for name, applies in traits.items() if applies)
 

@@ -112,7 +112,7 @@ class Recording:
                     "response."
                 ] = None
             return None
-        reads_batches = getattr(item.step.component, "reads_batches", False)
+        reads_batches = item.step.reads_batches
         builder = _FirstValues() if reads_batches and not item.step.is_over_http else None
         options = {"list_builder": builder, "takes_long_lists": True} if builder else {}
         return await self._record(item, builder, **options)

@@ -284,6 +284,12 @@ class Limits(Settings):
     # ---- Workers
     worker_memory_bytes_max: int = 4 * 1024 * 1024 * 1024
     """Memory of a shared worker. A worker that exceeds it is killed."""
+    all_workers_memory_bytes_max: int = 256 * 1024 * 1024 * 1024
+    """Memory of all shared workers of a node, beyond which the largest is killed."""
+    worker_stall_ms_max: int = Field(30_000, ge=0)
+    """How much longer than a lease a step may block its worker before the worker is killed."""
+    worker_idle_ms_max: int = 120_000
+    """How long a worker that was started on demand stays after it was last needed."""
     own_worker_memory_bytes_max: int = 2 * 1024 * 1024 * 1024
     """Memory of a worker that is dedicated to one execution, as with `isolation: process`."""
     own_workers_max: int = 4

@@ -6,10 +6,13 @@ from enum import Enum, auto
 
 from molecule.config import Limits
 from molecule.model.runtime.execution_states import BETWEEN_STEPS
-from molecule.node.agent.worker_pool import WorkerSlot
+from molecule.model.runtime.workloads import Workload
+from molecule.node.agent.worker_slot import WorkerSlot
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
+
+_WORKLOADS = {one.value: one for one in Workload}
 
 
 @dataclass(slots=True)
@@ -23,6 +26,11 @@ class AssignedExecution:
     running_step: str = ""
     is_stopping_now: bool = False
     """Whether the worker was already asked to release the execution immediately."""
+
+    @property
+    def workload(self) -> Workload:
+        """The class of the execution. Without a known one, it runs in the node's first worker."""
+        return _WORKLOADS.get(self.run.workload, Workload.PINNED)
 
     def assign_worker(self, worker: str, *, now_us: int) -> None:
         """Give the execution to `worker`.

@@ -10,12 +10,14 @@ highest epoch seen so far, and is never shortened.
 from collections import OrderedDict
 
 from molecule.config import Limits
+from molecule.model.runtime.workloads import Workload
 from molecule.node.agent import assignments
 from molecule.node.agent import drain as draining
 from molecule.node.agent.assignments import AgentOutbox, AssignedExecution, Blame, death_report
 from molecule.node.agent.drain import DrainTracker
 from molecule.node.agent.trigger_assignments import TriggerAssignments
-from molecule.node.agent.worker_pool import Assignment, WorkerPool, WorkerSlot
+from molecule.node.agent.worker_pool import WorkerPool
+from molecule.node.agent.worker_slot import Assignment, WorkerSlot
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -137,6 +139,8 @@ class AgentCore:
             # The node was declared lost, for example while it was frozen. Drop its work now, or the
             # next lease would let a worker run what another node owns until a stop arrives.
             self.triggers.stop_all(out)
+            for slot in self.pool:
+                slot.has_stale_work |= bool(slot.executions)
             for held in list(self.held.values()):
                 self._stop_held(held, "given_up", out, now_us=now_us)
         if reply.incarnation == 0 or reply.incarnation != self.incarnation:
@@ -164,6 +168,8 @@ class AgentCore:
                 return
             self._stop_held(held, "superseded", out, now_us=now_us)
         self.held[run.execution] = self._waiting[run.execution] = AssignedExecution(run, now_us)
+        if run.workload == Workload.INTERACTIVE:
+            self.pool.record_caller(now_us=now_us)
 
     def _handle_stop(self, stop: w.StopExecution, out: AgentOutbox, *, now_us: int) -> None:
         held = self.held.get(stop.execution)
@@ -251,7 +257,7 @@ class AgentCore:
         slot = self.pool.mark_ready(worker, now_us=now_us)
         if slot is None:
             return out
-        self.worker_wanted = self.worker_wanted and not slot.is_shared
+        self.worker_wanted = self.worker_wanted and not self.pool.takes_requests(worker)
         if slot.is_leaving:
             out.to_workers.append((worker, w.ToWorker(shutdown=w.Shutdown())))
         elif self.lease_until_us > now_us:
@@ -277,6 +283,8 @@ class AgentCore:
                 held.running_step = running.step
                 slot.reported.add((running.execution, running.token))
         if status.complete:
+            slot.requests, slot.has_stale_work = status.requests, False
+            slot.record_cpu(status.cpu_us, now_us=now_us)
             slot.suspected = tuple(status.suspected_connections)
             self.triggers.record_health(worker, status.triggers, time_ms=self.cluster_time_ms)
             self._reconcile(slot, status, out, now_us=now_us)
@@ -438,6 +446,8 @@ class AgentCore:
                 out.fatal = (
                     f"worker {slot.worker} is unresponsive and the supervisor has not killed it"
                 )
+        for worker in self.pool.to_stop(now_us=now_us):
+            out.to_workers.append((worker, w.ToWorker(shutdown=w.Shutdown())))
         self._drain(out, now_us=now_us)
         self._place_waiting(out, now_us=now_us)
         return out
@@ -445,23 +455,30 @@ class AgentCore:
     def _place_waiting(self, out: AgentOutbox, *, now_us: int) -> None:
         """Give waiting assignments to ready workers, and start more workers if needed."""
         waiting_alone: list[Assignment] = []
+        waiting: set[Workload] = set()
         # Without a valid lease, workers may start but receive no work.
         is_lease_expired = 0 < self.lease_until_us <= now_us
         for execution, held in list(self._waiting.items()):
             name = (execution, held.run.token)
-            slot = None if is_lease_expired else self.pool.choose(name, alone=held.run.alone)
+            slot, workload = None, held.workload
+            if not is_lease_expired and (held.run.alone or workload not in waiting):
+                slot = self.pool.choose(name, alone=held.run.alone, workload=workload)
             if slot is not None:
                 del self._waiting[execution]
-                slot.executions[execution] = now_us
+                slot.executions[execution] = slot.assigned_at_us = now_us
                 held.assign_worker(slot.worker, now_us=now_us)
                 out.to_workers.append((slot.worker, w.ToWorker(run=held.run)))
             elif held.run.alone:
                 waiting_alone.append(name)
+            elif not is_lease_expired:
+                waiting.add(workload)
         if not is_lease_expired:
             self.triggers.place_waiting(out)
         shared = any(not held.run.alone for held in self.held.values())
         is_needed = bool(shared or self.triggers or self.worker_wanted)
-        for worker in self.pool.to_start(waiting_alone, is_needed=is_needed, now_us=now_us):
+        for worker in self.pool.to_start(
+            waiting_alone, waiting=waiting, is_needed=is_needed, now_us=now_us
+        ):
             slot = self.pool.get(worker)
             if slot is not None:
                 out.start_workers.append((worker, self.pool.memory_max(slot)))

@@ -15,6 +15,7 @@ import structlog
 
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.model.errors import Draining, Forbidden, MoleculeError, WitnessNode
+from molecule.model.runtime.workloads import Workload
 from molecule.node.agent import cpu_starvation, memory_usage
 from molecule.node.agent.assignments import AgentOutbox
 from molecule.node.agent.decisions import AgentCore
@@ -22,6 +23,7 @@ from molecule.node.agent.lost_links import LostLinks
 from molecule.node.agent.registration import register
 from molecule.node.agent.supervisor_channel import SupervisorChannel, WorkerDied
 from molecule.node.agent.worker_exit_reasons import describe_death
+from molecule.node.agent.worker_processes import WorkerProcesses
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us, wall_ms
 from molecule.node.leader import connection_tests
@@ -102,7 +104,9 @@ class Agent:
         wall: Callable[[], int] = wall_ms,
         catch_up: Callable[[], Awaitable[None]] | None = None,
         on_cluster_time: Callable[[int, int], None] = lambda _time_ms, _sent_us: None,
+        processes: WorkerProcesses | None = None,
     ) -> None:
+        self._processes = processes
         self._catch_up = catch_up
         self._on_cluster_time = on_cluster_time
         self._clock: ClusterClock | None = None
@@ -178,6 +182,9 @@ class Agent:
 
     def worker_ready(self, worker: str) -> None:
         """Notify the agent that a worker has opened its stream."""
+        slot, pid = self.core.pool.get(worker), self._supervisor.pids.get(worker)
+        if self._processes and slot and pid and slot.workload is not Workload.INTERACTIVE:
+            self._processes.lower_priority(pid)
         self.perform(self.core.worker_ready(worker, now_us=boottime_us()))
 
     def request_worker(self) -> None:
@@ -230,6 +237,8 @@ class Agent:
         for worker in out.kill_workers:
             self._kills.put_nowait(worker)
         for worker, message in out.to_workers:
+            if message.HasField("lease"):
+                self._renew_at_watchdog(worker, message.lease.until_boottime_us)
             self._send_worker(worker, message)
         for group in out.groups:
             self._groups.put_nowait(group)
@@ -239,6 +248,11 @@ class Agent:
             self._register_now.set()
         if out.fatal is not None:
             self._on_fatal(out.fatal)
+
+    def _renew_at_watchdog(self, worker: str, until_us: int) -> None:
+        slot, pid = self.core.pool.get(worker), self._supervisor.pids.get(worker)
+        if self._processes and slot and pid and not slot.has_stale_work:
+            slot.may_stall = self._processes.renew_lease(worker, pid, until_us)
 
     # ---- Session with the leader
 
@@ -395,7 +409,11 @@ class Agent:
             )
             cause = self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved)
             self._log_death(died, cause)
-            self._on_worker_death(_describe_exit(died.exit_code))
+            if self._processes:
+                self._processes.clean_up(died.worker)
+            slot = self.core.pool.get(died.worker)
+            if died.exit_code or slot is None or not slot.retiring_at_us:
+                self._on_worker_death(_describe_exit(died.exit_code))
             out = self.core.worker_died(
                 died.worker,
                 evidence=died.start_error
@@ -432,7 +450,12 @@ class Agent:
             "memory" if killed and (died.out_of_memory or self._oom_kills.has_recent_kill()) else ""
         )
 
+    def _sample_free_memory(self) -> None:
+        if self._processes:
+            self.core.pool.record_free_memory(self._processes.free_bytes())
+
     async def _watch_memory(self) -> None:
+        self._sample_free_memory()
         sampled_us = 0
         while True:
             is_idle = self.core.is_empty
@@ -443,6 +466,7 @@ class Agent:
             if boottime_us() - sampled_us >= _OOM_SAMPLE_INTERVAL_S * 1_000_000:
                 sampled_us = boottime_us()
                 self._oom_kills.sample()
+                self._sample_free_memory()
             for worker, pid in list(self._supervisor.pids.items()):
                 memory_bytes = memory_usage.resident_bytes(pid)
                 now_us = boottime_us()

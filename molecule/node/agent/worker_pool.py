@@ -8,9 +8,11 @@ dedicated worker exits with its execution. No more workers start at once than th
 
 from collections import deque
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
 
 from molecule.config import Limits
+from molecule.model.runtime.workloads import Workload
+from molecule.node.agent.worker_scaling import WorkerScaler
+from molecule.node.agent.worker_slot import Assignment, WorkerSlot
 
 _SILENT_LEASES = 2
 """The number of lease periods without a message after which a worker is killed."""
@@ -27,53 +29,13 @@ _STARVED_MAX = 3
 _STARVED_IN_A_ROW_US = 120_000_000
 """The longest time between two starved workers that count as consecutive."""
 _STARVED_REPORT_US = 30_000_000
+_RETIRING_US = 1_500_000
+"""The time for a surplus worker to report the requests that are on their way, and its metrics."""
 _START_BACKOFF_US = 200_000
 _START_BACKOFF_MAX_US = 5_000_000
 
-Assignment = tuple[str, int]
-"""An execution ID and its fencing token."""
-
 _PROBE: Assignment = ("", 0)
 """The assignment of a worker that only shows whether workers can be started again."""
-
-
-@dataclass(slots=True)
-class WorkerSlot:
-    """The state of one worker process, from the start request until its death."""
-
-    worker: str
-    dedicated_to: Assignment | None = None
-    """The only assignment that a dedicated worker runs, or None for a shared worker."""
-    ready: bool = False
-    last_seen_us: int = 0
-    """The time of the worker's last message, or of its start request until it is ready."""
-    kill_requested_at_us: int = 0
-    kill_requests: int = 0
-    cause: str = ""
-    """Why the agent had the worker killed (`memory` or `silent`), or empty if it did not."""
-    is_leaving: bool = False
-    """Whether the worker's execution has ended or been unassigned. It then gets no more work."""
-    is_drain_overdue: bool = False
-    """Whether the agent had the worker killed at the deadline of a drain."""
-    memory_bytes: int = 0
-    """The highest memory usage observed."""
-    leaving_at_us: int = 0
-    executions: dict[str, int] = field(default_factory=dict)
-    """The time at which each execution was given to the worker, by the agent's clock."""
-    reported: set[Assignment] = field(default_factory=set)
-    """The assignments that the worker has reported as running."""
-    suspected: tuple[str, ...] = ()
-    """The connections that the worker currently fails to reach."""
-
-    def mark_leaving(self, *, now_us: int) -> None:
-        """Mark the worker as exiting because its execution has ended."""
-        self.is_leaving = True
-        self.leaving_at_us = now_us
-
-    @property
-    def is_shared(self) -> bool:
-        """Whether the worker accepts any execution, as opposed to being dedicated to one."""
-        return self.dedicated_to is None
 
 
 class WorkerPool:
@@ -82,7 +44,9 @@ class WorkerPool:
     def __init__(
         self, *, shared_max: int, starting_max: int, lease_us: int, limits: Limits
     ) -> None:
+        """Create the pool. If `shared_max` is 0, shared workers start and stop on demand."""
         self._shared_max = shared_max
+        self._scaler = WorkerScaler(cpus=starting_max, idle_us=limits.worker_idle_ms_max * 1000)
         self._starting_max = starting_max
         self._limits = limits
         self._allowed_us = lease_us * _SILENT_LEASES
@@ -106,10 +70,15 @@ class WorkerPool:
         """Return the slot of a worker that was requested and has not died, or None."""
         return self._by_name.get(worker) if worker is not None else None
 
-    def is_shared_worker(self, worker: str) -> bool:
-        """Return whether `worker` is a shared worker, and so may be sent requests."""
+    def takes_requests(self, worker: str) -> bool:
+        """Return whether the node may send requests to `worker`."""
         slot = self.get(worker)
-        return slot is not None and slot.is_shared
+        return slot is not None and slot.is_available and slot.workload is Workload.INTERACTIVE
+
+    def is_stalled(self, worker: str) -> bool:
+        """Return whether the reports of `worker` are overdue."""
+        slot = self.get(worker)
+        return slot is not None and slot.is_stalled
 
     def mark_ready(self, worker: str, *, now_us: int) -> WorkerSlot | None:
         """Mark a worker as ready and return its slot, or None if it has already died.
@@ -131,7 +100,7 @@ class WorkerPool:
         """Record a message from a worker and return its slot, if it has one."""
         slot = self._by_name.get(worker)
         if slot is not None:
-            slot.last_seen_us = now_us
+            slot.mark_alive(now_us=now_us)
             self._deaths_in_a_row = 0
         return slot
 
@@ -170,14 +139,19 @@ class WorkerPool:
         if len(self._reserved) > _RESERVED_MAX:
             del self._reserved[next(iter(self._reserved))]
 
-    def choose(self, assignment: Assignment, *, alone: bool) -> WorkerSlot | None:
+    def choose(
+        self, assignment: Assignment, *, alone: bool, workload: Workload = Workload.PINNED
+    ) -> WorkerSlot | None:
         """Return the assignment's dedicated worker or the least busy shared one, if ready."""
         if alone:
             dedicated = (slot for slot in self if slot.ready and not slot.is_leaving)
             return next((slot for slot in dedicated if slot.dedicated_to == assignment), None)
         reserved = self.get(self._reserved.pop(assignment[0], None))
-        if reserved is not None and not reserved.cause:
+        if reserved is not None and not (reserved.cause or reserved.is_leaving):
             return reserved
+        if not self._shared_max:
+            self._scaler.can_start = not self._failed_starts
+            return self._scaler.choose(self._available(), workload)
         shared = [slot for slot in self if slot.ready and slot.is_shared and not slot.cause]
         return min(shared, key=_load_key, default=None)
 
@@ -188,7 +162,12 @@ class WorkerPool:
         return next((slot for slot in self if slot.dedicated_to == (execution, token)), None)
 
     def to_start(
-        self, waiting_alone: Collection[Assignment], *, is_needed: bool, now_us: int
+        self,
+        waiting_alone: Collection[Assignment],
+        *,
+        is_needed: bool,
+        now_us: int,
+        waiting: Collection[Workload] = (),
     ) -> list[str]:
         """Add and return the workers to start now: a shared one if needed, and dedicated ones."""
         if now_us < self._start_not_before_us:
@@ -198,8 +177,9 @@ class WorkerPool:
         # down.
         starting = sum(not (slot.ready or slot.is_leaving) for slot in self)
         capacity = self._starting_max - starting
-        if capacity > 0 and is_needed and sum(slot.is_shared for slot in self) < self._shared_max:
+        if capacity > 0 and (workload := self._next_shared(waiting, is_needed=is_needed)):
             started.append(self._add(None, now_us=now_us))
+            self._by_name[started[0]].workload = workload
         dedicated = {slot.dedicated_to for slot in self if not slot.is_shared}
         capacity = min(capacity - len(started), self._limits.own_workers_max - len(dedicated))
         for assignment in waiting_alone:
@@ -211,6 +191,40 @@ class WorkerPool:
         if self.start_error and not (starting or started):
             started.append(self._add(_PROBE, now_us=now_us))
         return started
+
+    def _next_shared(self, waiting: Collection[Workload], *, is_needed: bool) -> Workload | None:
+        if not self._shared_max:
+            return self._scaler.to_start(self._available(), waiting, is_needed=is_needed)
+        is_short = sum(slot.is_shared for slot in self) < self._shared_max
+        return Workload.INTERACTIVE if is_needed and is_short else None
+
+    def _available(self) -> list[WorkerSlot]:
+        return [slot for slot in self if slot.is_available]
+
+    def record_caller(self, *, now_us: int) -> None:
+        """Note that a caller is waiting for work on this node."""
+        self._scaler.record_caller(now_us=now_us)
+
+    def record_free_memory(self, free_bytes: int) -> None:
+        """Record how much more memory the node can use."""
+        self._scaler.free_bytes = free_bytes
+
+    def to_stop(self, *, now_us: int) -> list[str]:
+        """Return the surplus workers that have finished their work. Call this at every tick."""
+        for slot in self:
+            slot.tick(now_us=now_us)
+        if self._shared_max:
+            return []
+        for slot in self._scaler.surplus(self._available(), now_us=now_us):
+            slot.retiring_at_us = now_us
+        stopping = []
+        for slot in (one for one in self if one.retiring_at_us and not one.is_leaving):
+            if slot.requests or slot.executions:
+                slot.retiring_at_us = now_us
+            elif slot.last_seen_us - slot.retiring_at_us > _RETIRING_US:
+                slot.mark_leaving(now_us=now_us)
+                stopping.append(slot.worker)
+        return stopping
 
     def _add(self, dedicated_to: Assignment | None, *, now_us: int) -> str:
         self._started += 1
@@ -244,11 +258,20 @@ class WorkerPool:
         if slot is None:
             return False
         slot.memory_bytes = max(slot.memory_bytes, memory_bytes)
-        if slot.cause or memory_bytes <= self.memory_max(slot):
+        slot.resident_bytes = memory_bytes
+        if slot.cause or not (memory_bytes > self.memory_max(slot) or self._exceeds_total(slot)):
             return False
         slot.cause = "memory"
         slot.kill_requested_at_us = now_us
         return True
+
+    def _exceeds_total(self, slot: WorkerSlot) -> bool:
+        """Return whether the shared workers use too much memory, and this one the most."""
+        allowed = self._limits.all_workers_memory_bytes_max
+        if not slot.is_shared:
+            return False
+        sizes = [one.resident_bytes for one in self if one.is_shared and not one.cause]
+        return sum(sizes) > allowed and slot.resident_bytes == max(sizes)
 
     def memory_max(self, slot: WorkerSlot) -> int:
         """Return the worker's memory limit in bytes."""
@@ -265,7 +288,8 @@ class WorkerPool:
         for slot in self:
             allowed_us = self._allowed_us if slot.ready else self._start_us
             failed_to_exit = slot.is_leaving and now_us - slot.leaving_at_us > allowed_us
-            if failed_to_exit or now_us - slot.last_seen_us > allowed_us:
+            stall_us = self._limits.worker_stall_ms_max * 1000 if slot.may_stall else 0
+            if failed_to_exit or now_us - slot.last_seen_us > allowed_us + stall_us:
                 slot.cause = slot.cause or "silent"
                 slot.kill_requested_at_us = slot.kill_requested_at_us or now_us
                 slot.kill_requests += 1

@@ -17,6 +17,7 @@ from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
 from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.version_traits import SCHEDULED
 from molecule.node.backup.ledger import ERASURE_KIND
@@ -87,6 +88,7 @@ def run_message(
     environment = state.environments.get(execution.environment)
     version = run_queues.version_of(state, execution)
     deadline_ms = child_executions.deadline_ms(state, execution)
+    is_awaited = _has_waiting_caller(state, execution)
     run = w.RunExecution(
         execution=execution.id,
         token=execution.token,
@@ -115,7 +117,7 @@ def run_message(
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
         batches=state.rules_version >= _BATCH_RULES,
         rules=state.rules_version,
-        waits_for_targets=not _has_waiting_caller(state, execution),
+        waits_for_targets=not is_awaited,
         protected=standby_protection.is_protected(state),
         counted_writes=counted_writes,
         has_counted_writes=counted_writes is not None,
@@ -128,6 +130,12 @@ def run_message(
             run.input = input_row.inline
         else:
             run.input_ref.CopyFrom(stored_payload(input_row))
+    run.workload = workloads.classify(
+        version.traits,
+        is_listener=version.listener is not None,
+        is_awaited=is_awaited,
+        has_large_input=bool(execution.input.digests),
+    )
     if execution.sequence:
         position = rows.get((execution.id, "position"))
         if position is not None and position.inline is not None:

@@ -19,6 +19,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.config import Limits
 from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import NodeId
+from molecule.model.runtime import version_traits
 from molecule.node.agent.service import Agent
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.wire.v1 import commands_pb2 as c
@@ -89,6 +90,7 @@ class Speculator:
         if worker is None:
             self._agent.request_worker()
             return None
+        self._agent.core.pool.record_caller(now_us=boottime_us())
         request = w.WorkerRequest()
         order = request.speculate if version.is_pure else request.speculate_read
         order.rules, order.batches = state.rules_version, not version.is_pure
@@ -124,6 +126,7 @@ class Speculator:
         node, agent = state.nodes.get(self._node), self._agent.core
         return (
             node is not None
+            and version_traits.MAY_BLOCK not in version.traits
             and self._running < node.slots_free
             and agent.lease_until_us > boottime_us()
             and not agent.draining.is_on

@@ -6,7 +6,6 @@ empty instead.
 
 import asyncio
 import contextlib
-import os
 import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -19,6 +18,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.config import NodeConfig
 from molecule.model.naming.locations import stored_location
 from molecule.model.runtime.storage_cipher import RECORD_KIND
+from molecule.node.agent import machine_capacity
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.agent.registration import installed_software
 from molecule.node.agent.worker_pool import WorkerPool
@@ -94,7 +94,7 @@ def build_agent_core(config: NodeConfig, launch: LaunchParameters) -> AgentCore:
         life=launch.life,
         pool=WorkerPool(
             shared_max=config.workers,
-            starting_max=len(os.sched_getaffinity(0)),
+            starting_max=machine_capacity.cpus(machine_capacity.cgroups()),
             lease_us=lease_us,
             limits=config.limits,
         ),

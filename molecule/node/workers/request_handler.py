@@ -234,8 +234,8 @@ class WorkerRequestHandler:
         agent.perform(agent.core.worker_status(worker, status, now_us=boottime_us()))
 
     def takes_requests(self, worker: str) -> bool:
-        """Return whether a worker is shared. Dedicated workers accept no requests from the node."""
-        return self._agent.core.pool.is_shared_worker(worker)
+        """Return whether a worker is interactive. Others accept no requests from the node."""
+        return self._agent.core.pool.takes_requests(worker)
 
     def undelivered(self, order: w.ToWorker) -> None:
         """Drop an undelivered assignment, so that the leader sends it again."""

@@ -85,7 +85,7 @@ class RequestHandler(Protocol):
         ...
 
     def takes_requests(self, worker: str) -> bool:
-        """Return whether a worker is shared. Dedicated workers accept no requests from the node."""
+        """Return whether a worker is interactive. Others accept no requests from the node."""
         ...
 
     def undelivered(self, order: w.ToWorker) -> None:
@@ -221,7 +221,10 @@ class WorkerStreams:
         packages: PackageSource,
         limits: Limits,
         metrics: MetricsSink | None = None,
+        *,
+        is_stalled: Callable[[str], bool] = lambda _worker: False,
     ) -> None:
+        self._is_stalled = is_stalled
         self._metrics = metrics
         self._handler = handler
         self._limits = limits
@@ -271,7 +274,11 @@ class WorkerStreams:
 
     def least_busy(self) -> WorkerStream | None:
         """Return the least busy worker that accepts requests, or None."""
-        return min(self._shared(), key=lambda stream: stream.pending_requests, default=None)
+        return min(
+            self._shared(),
+            key=lambda stream: (self._is_stalled(stream.worker), stream.pending_requests),
+            default=None,
+        )
 
     def _shared(self) -> list[WorkerStream]:
         """Return the workers that accept requests, oldest first."""

@@ -91,6 +91,7 @@ _TIME_MS_MAX: Final = 600_000
             "exceeded."
         ),
         slow=True,
+        may_block=True,
         example=Example(
             config="""
                 type: sql.transform

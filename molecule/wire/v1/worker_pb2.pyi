@@ -336,11 +336,17 @@ class WorkerStatus(_message.Message):
     COMPLETE_FIELD_NUMBER: _builtins.int
     TRIGGERS_FIELD_NUMBER: _builtins.int
     SUSPECTED_CONNECTIONS_FIELD_NUMBER: _builtins.int
+    CPU_US_FIELD_NUMBER: _builtins.int
+    REQUESTS_FIELD_NUMBER: _builtins.int
     resident_bytes: _builtins.int
     complete: _builtins.bool
     """True: lists everything that is running. False: lists only executions that just started or
     finished a step, and the node acknowledges the message.
     """
+    cpu_us: _builtins.int
+    """CPU time since the worker started. Set only if `complete` is true."""
+    requests: _builtins.int
+    """The requests of the node that are in progress."""
     @_builtins.property
     def running(self) -> _containers.RepeatedCompositeFieldContainer[Global___WorkerStatus.Running]: ...
     @_builtins.property
@@ -359,10 +365,12 @@ class WorkerStatus(_message.Message):
         complete: _builtins.bool = ...,
         triggers: _abc.Iterable[Global___TriggerStatus] | None = ...,
         suspected_connections: _abc.Iterable[_builtins.str] | None = ...,
+        cpu_us: _builtins.int = ...,
+        requests: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["complete", b"complete", "resident_bytes", b"resident_bytes", "running", b"running", "suspected_connections", b"suspected_connections", "triggers", b"triggers"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["complete", b"complete", "cpu_us", b"cpu_us", "requests", b"requests", "resident_bytes", b"resident_bytes", "running", b"running", "suspected_connections", b"suspected_connections", "triggers", b"triggers"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1419,6 +1427,7 @@ class RunExecution(_message.Message):
     SKIPPED_FIELD_NUMBER: _builtins.int
     COUNTED_WRITES_FIELD_NUMBER: _builtins.int
     HAS_COUNTED_WRITES_FIELD_NUMBER: _builtins.int
+    WORKLOAD_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     attempt: _builtins.int
@@ -1471,6 +1480,8 @@ class RunExecution(_message.Message):
     erasure_serial: _builtins.int
     """Changes with each erasure; the worker then empties its caches."""
     has_counted_writes: _builtins.bool
+    workload: _builtins.str
+    """A value of `Workload`; empty from an earlier leader."""
     @_builtins.property
     def input_ref(self) -> _commands_pb2.Payload: ...
     @_builtins.property
@@ -1529,10 +1540,11 @@ class RunExecution(_message.Message):
         skipped: _abc.Iterable[_builtins.str] | None = ...,
         counted_writes: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
         has_counted_writes: _builtins.bool = ...,
+        workload: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

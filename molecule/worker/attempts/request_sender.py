@@ -61,6 +61,7 @@ from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.monitoring.running_steps import RunningSteps
 from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.node_client.kernel_lease import Lease
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.opened_process import OpenedProcess
 
@@ -95,6 +96,7 @@ class RequestSender:
         *,
         assignment: AssignmentClient,
         check: Callable[[], None],
+        lease: Lease,
         now_ms: Callable[[], int],
         long_lists: LongLists,
         report: Callable[[Event], None],
@@ -112,6 +114,7 @@ class RequestSender:
         self._metrics = metrics
         self._assignment = assignment
         self._check = check
+        self._lease = lease
         self._now_ms = now_ms
         self._covered_until_us: dict[EffectKey, int] = {}
         """The time on the lease clock until which each committed intent's request may be sent."""
@@ -309,6 +312,8 @@ class RequestSender:
             performing = _perform(item, client, call, write)
             if self._rerouter.applies_to(item, opened):
                 performing = self._rerouter.watch(item, opened, guard, performing)
+            if until_us := self._intent_until_us(item):
+                self._lease.begin_request(guard, deadline_us=until_us + item.timeout_ms * 1_000)
             try:
                 result = await performing
             except PermitExpired:
@@ -318,6 +323,7 @@ class RequestSender:
                 self._running_steps.end(item.call)
                 return RequestDelayed(item.call, self._now_ms())
             finally:
+                self._lease.end_request(guard)
                 meter.finish(may_have_sent=guard.sent)
                 if reading is not None:
                     reading.builder.close()
@@ -361,7 +367,7 @@ class RequestSender:
 
 def reads_batches(item: PerformRequest) -> bool:
     """Return whether the request's operation gets a list builder, and may report progress."""
-    return item.earlier is not None and getattr(item.step.component, "reads_batches", False)
+    return item.earlier is not None and item.step.reads_batches
 
 
 def _may_extend_timeout(item: PerformRequest, opened: OpenedProcess) -> bool:

@@ -209,6 +209,7 @@ class ExecutionRunner:
             self._metrics,
             assignment=self._assignment,
             check=self._fence.check,
+            lease=services.lease,
             now_ms=self._now_ms,
             long_lists=self._long_lists,
             report=self._events.put_nowait,
@@ -334,7 +335,7 @@ class ExecutionRunner:
 
     async def _next_event(self) -> Event | None:
         if self._pending and time.monotonic() >= self._turn_ends_s:
-            # Thousands of short steps never block, so without yielding the lease would expire.
+            # Thousands of short steps never block, and would hold up the other executions.
             await asyncio.sleep(0)
             self._turn_ends_s = time.monotonic() + _TURN_S
         # Handle external events first, because continuous local work would otherwise starve them.

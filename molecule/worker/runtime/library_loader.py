@@ -1,7 +1,6 @@
 """Import connector libraries in a thread, so that they do not block the event loop.
 
-Some take a third of a second of CPU time, and several seconds on a busy machine. That is longer
-than the lease, which the event loop must keep renewing.
+Some take a third of a second of CPU time, and several seconds on a busy machine.
 """
 
 import asyncio

@@ -9,7 +9,7 @@ that could run on that node, and none of another tenant.
 
 from collections.abc import Iterable
 
-from molecule.cluster.rules.scheduling import overlap_policy, quotas, run_queues
+from molecule.cluster.rules.scheduling import overlap_policy, quotas, reserved_slots, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import NodeId
@@ -92,7 +92,11 @@ def immediate_start_blocker(
     """Return why a submission cannot start on `node` immediately; empty if it can."""
     if not node.is_schedulable:
         return "not_schedulable"
-    if node.slots_free <= 0:
+    deployment, is_awaited = (command.environment, version.process), command.has_waiting_caller
+    if node.slots_free <= 0 or (
+        node.slots_free <= reserved_slots.count(state, node)
+        and not (is_awaited and reserved_slots.remaining_for(state, node, deployment) > 0)
+    ):
         return "no_slot"
     if missing_software(requirements(state, command.environment, version), node):
         return "software"
@@ -110,6 +114,8 @@ def immediate_start_blocker(
         name = KeyName(command.environment, version.process, key)
         if name in state.key_queues or name in state.key_holds or name in state.key_stragglers:
             return "key_held"
+    if is_awaited and state.lanes and reserved_slots.may_overtake(state, node, deployment):
+        return ""
     priority = overlap_policy.priority_of(version, command)
     return "others_wait" if _overtakes(state, command.environment, priority, node) else ""
 

@@ -72,6 +72,7 @@ class Read(TableStep):
     _base_spec = Spec(
         "",
         title="Read a table",
+        may_block=True,
         fields={
             "table": Field.template("Table to read, as `name` or `schema.name`."),
             "columns": Field.texts("Columns to read. Defaults to all.", required=False),

@@ -82,6 +82,7 @@ class Write(TableStep, ListTraits):
     _base_spec = Spec(
         "",
         title="Write a table",
+        may_block=True,
         search_terms=("load", "append", "merge", "upsert"),
         fields=_FIELDS,
         connection=True,

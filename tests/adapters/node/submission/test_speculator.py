@@ -44,6 +44,7 @@ from tests.adapters.node.one_node import ENVIRONMENT, OneNode, one_node
 from tests.fakes.metric_values import figure
 from tests.fakes.node_side import HeldLease
 from tests.simulation.whole import processes
+from tests.unit.node.agent.test_core import an_agent
 
 MAP = "steps: [{id: a, type: map, to: {n: n + 1, id: $execution.id, at: $execution.started}}]"
 FAILS_ON_ZERO = "steps: [{id: a, type: decision, if: n = 0, then: [{id: b, type: raise, code: X}]}]"
@@ -71,7 +72,10 @@ class Node:
         )
         self.agent: Any = SimpleNamespace(
             core=SimpleNamespace(
-                lease_until_us=2**62, incarnation=1, draining=SimpleNamespace(is_on=False)
+                pool=an_agent().pool,
+                lease_until_us=2**62,
+                incarnation=1,
+                draining=SimpleNamespace(is_on=False),
             )
         )
         speculator = Speculator(

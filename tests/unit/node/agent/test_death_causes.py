@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.node.agent.worker_exit_reasons import describe_death
-from molecule.node.agent.worker_pool import WorkerSlot
+from molecule.node.agent.worker_slot import WorkerSlot
 
 
 @pytest.mark.parametrize(

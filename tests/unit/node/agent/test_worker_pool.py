@@ -47,8 +47,8 @@ def test_nothing_else_is_given_to_a_worker_of_its_own() -> None:
     agent.handle_leader_message(alone("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
     assert names(agent.handle_leader_message(a_run("e2", 2), now_us=3)) == ["w2"]
-    assert not agent.pool.is_shared_worker("w1")
-    assert agent.pool.is_shared_worker("w2")
+    assert not agent.pool.takes_requests("w1")
+    assert agent.pool.takes_requests("w2")
 
 
 def test_own_workers_are_bounded_and_the_others_wait_their_turn() -> None:
