@@ -7,6 +7,7 @@
     ./dev chaos rare            only the slow fault kinds, on three and on five voters
     ./dev chaos hybrid          a hub and two sites under link, clock and leader faults
     ./dev chaos locations       half-broken nodes, long loads and the loss of a location
+    ./dev chaos company         2,000 processes and real servers for 90 minutes, with faults
     ./dev chaos report FOLDER   check the history of a run again and render its report
     ./dev chaos record          store the results of full runs for docs/reliability.md
 
@@ -18,6 +19,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from chaos.company import main as company
 from chaos.crashpoints import main as crashpoints
 from chaos.hybrid import main as hybrid
 from chaos.locations import main as locations
@@ -40,6 +42,7 @@ COMMANDS: Final[Mapping[str, Callable[[Sequence[str]], int]]] = {
     "rare": runner.rare,
     "hybrid": hybrid.main,
     "locations": locations.main,
+    "company": company.main,
     "report": report.main,
     "record": record.main,
 }

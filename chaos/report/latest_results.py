@@ -94,6 +94,21 @@ def _results(record: Mapping[str, Any]) -> Iterator[Result]:
             "Crash points", points["commit"], f"{states:,} states, {violations} violations"
         )
     yield from _chaos_runs(record.get("runs", ()))
+    yield from _company_runs(record.get("company_runs", ()))
+
+
+def _company_runs(runs: Iterable[Mapping[str, Any]]) -> Iterator[Result]:
+    summaries: dict[str, list[str]] = {}
+    for run in runs:
+        summaries.setdefault(run["commit"], []).append(
+            f"{run['processes']:,} processes for {run['minutes']:g} minutes, {run['faults']} "
+            f"faults and changes, {sum(run['correct'].values()):,} correct results, "
+            f"{run['violations']} violations"
+            + (", inconclusive" if run["gaps"] else "")
+            + ("" if run["is_growth_checked"] else ", not checked for leaks")
+        )
+    for commit, parts in summaries.items():
+        yield Result("Company soak test", commit, "; ".join(parts))
 
 
 def _simulations(campaigns: Iterable[Mapping[str, Any]]) -> Iterator[Result]:

@@ -49,6 +49,9 @@ def main(argv: Sequence[str]) -> int:
         help="output of python -m tests.simulation.medians --json",
     )
     parser.add_argument("--runs", type=_json_file, nargs="+", help="report.json of chaos runs")
+    parser.add_argument(
+        "--company", type=_json_file, nargs="+", help="output of ./dev chaos company --json"
+    )
     parser.add_argument("--add", action="store_true", help="keep the stored runs and simulations")
     options = parser.parse_args(argv)
     record = _read(RECORD) if RECORD.exists() else {}
@@ -62,10 +65,20 @@ def main(argv: Sequence[str]) -> int:
         record["mutation_tests"] = {**record.get("mutation_tests", {}), **medians}
     if options.runs:
         _add_runs(record, options.runs, keep_stored=options.add)
+    if options.company:
+        stored = record.get("company_runs", []) if options.add else []
+        added = [run for run in map(_company_run, options.company) if run not in stored]
+        record["company_runs"] = [*stored, *added]
     record["commits"] = latest_results.describe_commits(record)
     RECORD.write_text(json.dumps(record, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     sys.stdout.write(f"wrote {RECORD.relative_to(ROOT)}; run ./dev docs to update the page\n")
     return 0
+
+
+def _company_run(report: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a report without its samples, and with counts instead of lists."""
+    counts = {name: len(report[name]) for name in ("faults", "violations", "gaps")}
+    return {name: value for name, value in report.items() if name != "usage"} | counts
 
 
 def _add_runs(

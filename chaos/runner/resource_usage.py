@@ -82,7 +82,7 @@ def _measure(recorder: HistoryRecorder, node: str, pid: int, *, moment: str) -> 
 def record_disk_usage(cluster: ClusterUnderTest, recorder: HistoryRecorder, moment: str) -> None:
     """Record the disk usage of each node."""
     for node in cluster.nodes:
-        size = _size(cluster.local.node(node).data)
+        size = disk_bytes(cluster.local.node(node).data)
         recorder.add(r.Stored, node=node, moment=moment, disk_bytes=size)
 
 
@@ -98,7 +98,8 @@ def search_for_canary(cluster: ClusterUnderTest, recorder: HistoryRecorder, cana
             recorder.add(r.Searched, artefact=artefact, found=tuple(matches))
 
 
-def _size(folder: Path) -> int:
+def disk_bytes(folder: Path) -> int:
+    """Return the space that the files in a folder occupy."""
     total = 0
     for path in folder.rglob("*"):
         with contextlib.suppress(OSError):

@@ -24,6 +24,7 @@ from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
 from molecule.cli.local.local_cluster import LocalCluster
 from tests.bench import machine, processes
 from tests.bench.load import Job, LoadResult
+from tests.bench.process_exits import ExitLog
 from tests.bench.target import Target
 from tests.tidy.source import ROOT
 
@@ -64,6 +65,8 @@ class LoadUsage:
 class BenchCluster:
     """An async context manager that runs the cluster. Its folder cannot be reused."""
 
+    request_timeout_s = 90.0
+
     def __init__(
         self, folder: Path, layout: Layout = _THREE_VOTERS, *, installs_extension: bool = True
     ) -> None:
@@ -79,11 +82,11 @@ class BenchCluster:
         await self.target.start()
         place = cluster_folder.create((self.folder / "cluster").resolve(), self._layout)
         self.local = self.opened(place)
-        self._client = self.local.client(timeout_s=90.0)
+        self._client = self.local.client(timeout_s=self.request_timeout_s)
         self.nodes = {node.id: node for node in place.nodes}
         try:
             await self.start_all()
-            await self.apply()
+            await self.prepare()
         except BaseException:
             await self._close()
             raise
@@ -91,6 +94,10 @@ class BenchCluster:
 
     async def __aexit__(self, *_error: object) -> None:
         await self._close()
+
+    async def prepare(self) -> None:
+        """Deploy what the workload needs to the new cluster."""
+        await self.apply()
 
     async def _close(self) -> None:
         for node in self.nodes.values():
@@ -161,6 +168,10 @@ class BenchCluster:
             found.update({each.pid: machine.role_of(each.command) for each in members})
         return found
 
+    def exit_log(self) -> ExitLog:
+        """Return a reader that starts at the beginning of the nodes' logs."""
+        return ExitLog(node.log for node in self.nodes.values())
+
     async def leader(self) -> str:
         """Wait for a leader and return its ID."""
 
@@ -197,6 +208,11 @@ class BenchCluster:
         """Return the number of executions in each state."""
         status = await self.status(self.nodes[await self.leader()])
         return dict(status["counts"])
+
+    async def open_executions(self) -> int:
+        """Return the number of executions that will finish without an operator."""
+        counts = await self.counts()
+        return sum(counts[state] for state in ("PENDING", "ASSIGNED", "WAITING"))
 
     async def post(self, node: str, path: str, body: object, **query: str) -> Any:
         """Send a POST request and return its JSON body. Raise `Disturbed` if it fails."""
@@ -256,8 +272,8 @@ class BenchCluster:
             raise Disturbed("the leader changed although no fault was injected")
 
     def check_alive(self, before: Mapping[int, str]) -> None:
-        """Raise `Disturbed` if a process in `before` has exited."""
-        after = self.pids()
+        """Raise `Disturbed` if a process in `before` has exited, except an idle worker."""
+        after = self.pids().keys() | self.exit_log().stopped_workers()
         gone = sorted(role for pid, role in before.items() if pid not in after and role != "other")
         if gone:
             raise Disturbed(f"processes exited although no fault was injected: {', '.join(gone)}")

@@ -1,6 +1,7 @@
 """An unexpected leader change or process exit invalidates a benchmark run."""
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import cast
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from tests.bench import __main__ as bench
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Scale
+from tests.bench.process_exits import ExitLog
 
 PROCESSES: Mapping[int, str] = {11: "n1 node", 12: "n1 worker", 13: "other"}
 SCALE = Scale(is_quick=True, kills=0, pending=0)
@@ -19,6 +21,7 @@ class Seen:
     undisturbed = BenchCluster.undisturbed
 
     def __init__(self, *, epochs: list[int], after: Mapping[int, str] = PROCESSES) -> None:
+        self.logs: list[Path] = []
         self._epochs = epochs
         self._pids = [PROCESSES, after]
 
@@ -27,6 +30,9 @@ class Seen:
 
     def pids(self) -> Mapping[int, str]:
         return self._pids.pop(0)
+
+    def exit_log(self) -> ExitLog:
+        return ExitLog(self.logs)
 
     def check_alive(self, before: Mapping[int, str]) -> None:
         BenchCluster.check_alive(cast("BenchCluster", self), before)
@@ -47,6 +53,13 @@ async def measured(seen: Seen, name: str = "throughput") -> None:
 async def test_the_same_leader_and_processes_are_no_disturbance() -> None:
     gone = {pid: role for pid, role in PROCESSES.items() if role != "other"}
     await measured(Seen(epochs=[3, 3], after={**gone, 20: "n1 worker"}))
+
+
+async def test_an_idle_worker_that_was_stopped_is_no_disturbance(tmp_path: Path) -> None:
+    seen = Seen(epochs=[3, 3], after={11: "n1 node"})
+    seen.logs = [tmp_path / "log.jsonl"]
+    seen.logs[0].write_text('{"msg": "worker_stopped", "pid": 12}\n')
+    await measured(seen)
 
 
 @pytest.mark.parametrize("name", ["throughput", "latency", "backlog", "idle"])

@@ -1,0 +1,1 @@
+"""A soak test of a whole company of processes on one cluster."""

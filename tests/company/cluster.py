@@ -1,0 +1,127 @@
+"""Three nodes with default settings, and the deployment of a company to them."""
+
+import asyncio
+import contextlib
+import json
+import time
+from collections import Counter
+from collections.abc import AsyncIterator, Iterable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+import httpx2
+
+from tests.bench.bench_cluster import BenchCluster, Disturbed
+from tests.company import systems as company_systems
+from tests.company.checker import Checker
+from tests.company.processes import ENVIRONMENTS, Kind, Process
+
+_TRIGGERS_WITHIN_S: Final = 300.0
+
+
+class Company(BenchCluster):
+    request_timeout_s = 600.0
+
+    def __init__(self, folder: Path, systems: company_systems.Systems) -> None:
+        super().__init__(folder, installs_extension=False)
+        self.systems = systems
+        self.checker = systems.checker
+        self.processes: dict[str, Process] = {}
+
+    async def prepare(self) -> None:
+        for environment in ENVIRONMENTS:
+            for name, value in self.systems.credentials(environment).items():
+                await self.set_credential(environment, name, value)
+
+    def of_kind(self, *kinds: Kind) -> list[Process]:
+        return [process for process in self.processes.values() if process.kind in kinds]
+
+    async def set_credential(self, environment: str, name: str, value: str) -> None:
+        path = f"/credentials/{environment}/{name}"
+        await self.send("PUT", await self.leader(), path, {"value": value})
+
+    async def deploy(self, processes: Iterable[Process]) -> None:
+        """Add or replace processes, by applying the whole repository of their environments."""
+        changed = {process.name: process for process in processes}
+        for process in changed.values():
+            self.checker.deploying(process)
+        for environment in sorted({process.environment for process in changed.values()}):
+            files = self.repository(environment, (self.processes | changed).values())
+            await self.apply_files(environment, files)
+        self.processes |= changed
+
+    async def apply_files(self, environment: str, files: Mapping[str, str]) -> None:
+        await self.post(await self.leader(), "/apply", {"files": files}, environment=environment)
+
+    def repository(self, environment: str, processes: Iterable[Process]) -> dict[str, str]:
+        own = [process for process in processes if process.environment == environment]
+        files = {f"processes/{process.name}.yaml": process.source() for process in own}
+        connections = self.systems.connections(environment)
+        for name, (connector, _) in connections.items():
+            files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: {connector}\n"
+        files[f"environments/{environment}.yaml"] = json.dumps(
+            {
+                "environment": environment,
+                "connections": {name: settings for name, (_, settings) in connections.items()},
+                "triggers": {process.name: "on" for process in own if process.kind != Kind.LOAD},
+            }
+        )
+        return files
+
+    async def until_triggers_run(self, *, without: str | None = None) -> None:
+        """Wait until every trigger listens or runs, on a node other than `without`."""
+        deadline_s = time.monotonic() + _TRIGGERS_WITHIN_S
+        while True:
+            try:
+                states = await self._stopped_triggers(without)
+            except (Disturbed, httpx2.TransportError) as error:
+                states = Counter([repr(error)])
+            if not states:
+                return
+            if time.monotonic() > deadline_s:
+                raise Disturbed(
+                    f"triggers do not run after {_TRIGGERS_WITHIN_S:g} s: {states.most_common(5)}"
+                )
+            # Listing the triggers competes with starting them.
+            await asyncio.sleep(max(0.25, len(self.processes) / 4_000))
+
+    async def _stopped_triggers(self, without: str | None) -> Counter[str]:
+        states = {name: "absent" for name, each in self.processes.items() if each.kind != Kind.LOAD}
+        node = next(node for node in self.nodes if node != without)
+        for trigger in await self._all_pages(node, "/triggers"):
+            if trigger["state"] in ("running", "listening") and trigger["node"] != without:
+                states.pop(trigger["process"], None)
+            else:
+                states[trigger["process"]] = f"{trigger['state']} {trigger['last_error']}".strip()
+        return Counter(states.values())
+
+    async def _all_pages(self, node: str, path: str) -> list[Any]:
+        page = await self.send("GET", node, path)
+        items = page["items"]
+        while page["next"]:
+            page = await self.send("GET", node, path, cursor=page["next"])
+            items += page["items"]
+        return items
+
+    async def failures(self) -> dict[str, str]:
+        """Describe the latest executions that failed or need an operator, by ID."""
+        node, failures = await self.leader(), {}
+        for state in ("FAILED", "IN_DOUBT", "QUARANTINED"):
+            page = await self.send("GET", node, "/executions", state=state, limit="10")
+            for item in page["items"]:
+                response = await self.get(node, f"/api/v1/executions/{item['id']}")
+                error = response.json().get("error")
+                failures[item["id"]] = f"{item['process']} is {state}: {error}"
+        return failures
+
+
+@contextlib.asynccontextmanager
+async def running(folder: Path, checker: Checker) -> AsyncIterator[Company]:
+    """Yield the servers and a cluster that has their credentials, but no processes yet."""
+    if reason := company_systems.unavailable_reason():
+        raise Disturbed(reason)
+    async with (
+        company_systems.running(folder / "systems", checker) as systems,
+        Company(folder, systems) as company,
+    ):
+        yield company
