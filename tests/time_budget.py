@@ -74,8 +74,8 @@ def by_priority(config: pytest.Config, items: list[pytest.Item]) -> list[pytest.
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Leave out the tests that the scheduler had already given to this worker."""
-    if is_used_up(item.config) and is_optional(item):
+    """Leave out soak tests, and the tests that the scheduler had already given to this worker."""
+    if is_optional(item) and (is_used_up(item.config) or item.get_closest_marker("soak")):
         pytest.skip(_REASON)
 
 

@@ -156,6 +156,12 @@ MEASUREMENTS: Final[Mapping[str, Measurement]] = {
     "failover": Measurement("--only failover --runs 1 --kills 3", _failover),
     "backlog": Measurement("--only backlog --runs 1 --pending 50000", _backlog),
     "disk": Measurement("--only disk --runs 1"),
+    "company": Measurement(
+        "--only company --runs 1 --rounds 3 --part cpu --part memory --part recovery --part deploy"
+    ),
+    "neighbours": Measurement("--only company --runs 1 --rounds 2 --part neighbours"),
+    "growth": Measurement("--only company --runs 1 --part growth"),
+    "leader": Measurement("--only leader --runs 1 --rounds 3"),
 }
 """What `./dev bench --manual` runs. The page has a section `performance-NAME` for each."""
 

@@ -81,7 +81,9 @@ class Monitor:
 
     def _measure(self, node: str) -> dict[str, float]:
         usage = {"node memory (MB)": 0.0, "worker memory (MB)": 0.0, "descriptors": 0.0}
-        for pid, role in self._company.pids(node).items():
+        pids = self._company.pids(node)
+        usage["CPU time (s)"] = machine.cpu_seconds_with_children(pids)
+        for pid, role in pids.items():
             owner = "node" if role in ("supervisor", "node", "gateway") else "worker"
             usage[f"{owner} memory (MB)"] += machine.pss_mb(pid)
             with contextlib.suppress(OSError):

@@ -45,6 +45,7 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk import comparison as bulk
 from tests.bench.bulk import dlt_install, lakehouse
 from tests.bench.bulk import jobs as bulk_jobs
+from tests.bench.company import workload as company
 from tests.bench.depth import erasure, record_search, repair_plan
 from tests.bench.depth import workload as depth
 from tests.bench.events import faults as event_faults
@@ -53,12 +54,14 @@ from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
 from tests.bench.growth import workload as growth
 from tests.bench.hybrid import workload as hybrid
+from tests.bench.leader import workload as leader
 from tests.bench.loads import comparison as loads
 from tests.bench.loads import jobs as load_jobs
 from tests.bench.loads import overhead
 from tests.bench.migration import workloads as migration
 from tests.bench.peer import comparison, executions, installer, restate_install
 from tests.bench.schemas import workload as schemas
+from tests.company import processes as company_processes
 from tools import performance_page, performance_tables
 
 
@@ -133,6 +136,8 @@ _SELF_CONTAINED: Final = {
     schemas.NAME: schemas.measure,
     lakehouse.NAME: lakehouse.measure,
     overhead.NAME: overhead.measure,
+    "company": company.measure,
+    leader.NAME: leader.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -171,6 +176,8 @@ _DESCRIPTIONS: Final = {
     "lakehouse": "a PostgreSQL table into Delta and Iceberg, compared with dlt (one node)",
     "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
     "repair-plan": "planning the repair of 100,000 failed executions",
+    "company": "CPU, memory, isolation, recovery and deployment with 2,000 processes",
+    "leader": "the throughput ceiling of one leader with 50 simulated worker nodes",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
@@ -269,7 +276,10 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
         help="duration of a throughput run in `map-and-calls` and --peer restate (default: 30)",
     )
     parser.add_argument(
-        "--rounds", type=int, default=5, help="rounds of `events` and `overhead` (default: 5)"
+        "--rounds",
+        type=int,
+        default=5,
+        help="rounds of `events`, `overhead`, `company` and `leader` (default: 5)",
     )
     parser.add_argument(
         "--runs", type=int, help="runs of each workload (default: 3), or pairs (default: 5)"
@@ -288,7 +298,9 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
     )
     parser.add_argument("--plot", type=Path, metavar="FILE", help="draw `scaling` in FILE as SVG")
     _add_bulk_options(parser)
+    _add_company_options(parser)
     arguments = parser.parse_args(words)
+    _check_company_options(parser, arguments)
     if arguments.peer != "dlt" and (arguments.job or arguments.without_peer):
         parser.error("--job and --without-peer need --peer dlt")
     is_bulk = arguments.peer == "dlt" or arguments.loads is not None
@@ -305,6 +317,31 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
     if arguments.plot and (arguments.peer or growth.NAME not in (arguments.only or _ALL)):
         parser.error(f"--plot needs workload {growth.NAME}")
     return arguments
+
+
+def _add_company_options(parser: argparse.ArgumentParser) -> None:
+    options = parser.add_argument_group("the company (--only company)")
+    options.add_argument(
+        "--part",
+        action="append",
+        metavar="NAME",
+        choices=tuple(company.PARTS),
+        help="run only this part: %(choices)s (repeatable; default: all)",
+    )
+    options.add_argument(
+        "--processes",
+        type=int,
+        metavar="N",
+        help="number of processes, which `growth` compares with ten times as many (default: "
+        "2,000, or 30 with --quick)",
+    )
+
+
+def _check_company_options(parser: argparse.ArgumentParser, arguments: argparse.Namespace) -> None:
+    if (arguments.part or arguments.processes) and "company" not in (arguments.only or ()):
+        parser.error("--part and --processes need --only company")
+    if arguments.processes is not None and arguments.processes < company_processes.SIZE_MIN:
+        parser.error(f"--processes must be at least {company_processes.SIZE_MIN}")
 
 
 def _add_bulk_options(parser: argparse.ArgumentParser) -> None:
@@ -440,6 +477,9 @@ def _run(words: list[str]) -> None:
         pending=arguments.pending or (6_000 if arguments.quick else 100_000),
         throughput_s=3 if arguments.quick else arguments.seconds,
         rounds=arguments.rounds,
+        processes=arguments.processes
+        or (30 if arguments.quick else company_processes.DEFAULT_SIZE),
+        parts=tuple(arguments.part or ()),
     )
     commands = {None: _run_workloads, "restate": _compare_with_restate, "dlt": _compare_with_dlt}
     (commands[arguments.peer] if arguments.loads is None else _compare_loads)(arguments, scale)

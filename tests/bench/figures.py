@@ -18,7 +18,16 @@ class Scale:
     throughput_s: float = 30.0
     """The duration of each throughput run in `map-and-calls` and the comparison with Restate."""
     rounds: int = 5
-    """The number of rounds in `events` and `overhead`."""
+    """The number of rounds in `events`, `overhead`, `company` and `leader`."""
+    processes: int = 2_000
+    """The size of `company`."""
+    parts: tuple[str, ...] = ()
+    """The parts of `company` to run, or none to run all."""
+
+    @property
+    def pairs(self) -> int:
+        """The number of rounds, which is one in a short run."""
+        return 1 if self.is_quick else self.rounds
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ import platform
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from tests.tidy.source import ROOT
@@ -66,6 +66,16 @@ def cpu_seconds(roles: Mapping[int, str]) -> Counter[str]:
             continue
         spent[role] += seconds  # type: ignore[assignment]  # seconds, not counts
     return spent
+
+
+def cpu_seconds_with_children(pids: Iterable[int]) -> float:
+    """Return the CPU time of the processes and of their exited children, such as idle workers."""
+    ticks = 0
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            fields = (_PROC / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
+            ticks += sum(map(int, fields[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def _cpu_clock(pid: int) -> int:

@@ -45,6 +45,10 @@ class Target:
         if self._runner is not None:
             await self._runner.cleanup()
 
+    def hold(self, name: str) -> None:
+        """Block future calls with this name again."""
+        self._released[name].clear()
+
     def release(self, name: str) -> None:
         """Let current and future calls with this name return."""
         self._released[name].set()

@@ -85,6 +85,10 @@ class Company(BenchCluster):
             # Listing the triggers competes with starting them.
             await asyncio.sleep(max(0.25, len(self.processes) / 4_000))
 
+    async def triggers_by_node(self) -> Counter[str]:
+        triggers = await self._all_pages(await self.leader(), "/triggers")
+        return Counter(trigger["node"] for trigger in triggers if trigger["node"])
+
     async def _stopped_triggers(self, without: str | None) -> Counter[str]:
         states = {name: "absent" for name, each in self.processes.items() if each.kind != Kind.LOAD}
         node = next(node for node in self.nodes if node != without)
@@ -104,11 +108,15 @@ class Company(BenchCluster):
         return items
 
     async def failures(self) -> dict[str, str]:
-        """Describe the latest executions that failed or need an operator, by ID."""
+        """Describe the latest executions that failed or need an operator, by ID.
+
+        APIs are left out, because their callers receive the error.
+        """
         node, failures = await self.leader(), {}
+        apis = {process.name for process in self.of_kind(Kind.API)}
         for state in ("FAILED", "IN_DOUBT", "QUARANTINED"):
-            page = await self.send("GET", node, "/executions", state=state, limit="10")
-            for item in page["items"]:
+            page = await self.send("GET", node, "/executions", state=state, limit="100")
+            for item in [each for each in page["items"] if each["process"] not in apis][:10]:
                 response = await self.get(node, f"/api/v1/executions/{item['id']}")
                 error = response.json().get("error")
                 failures[item["id"]] = f"{item['process']} is {state}: {error}"

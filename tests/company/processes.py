@@ -146,10 +146,12 @@ class Process:
                 return [self._map(), deliver]
 
     def _map(self) -> dict[str, Any]:
-        fields = {"process": f'"{self.name}"', "key": "key", "revision": str(self.revision)}
-        for number, (formula, constant) in enumerate(self.formulas):
-            fields[f"fields.field_{number}"] = formula.format(constant)
-        return step("shape", "map", to=fields, nest=True)
+        identity = {"process": f'"{self.name}"', "key": "key", "revision": str(self.revision)}
+        fields = {
+            f"field_{number}": formula.format(constant)
+            for number, (formula, constant) in enumerate(self.formulas)
+        }
+        return step("shape", "map", to={**identity, "fields": fields})
 
 
 def step(id_: str, type_: str, **settings: Any) -> dict[str, Any]:

@@ -1,12 +1,14 @@
 """What `./dev chaos record` stores, and the section of the reliability page generated from it."""
 
 import json
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from chaos.checker import check_history
+from chaos.company.run import Report
 from chaos.report import record, report_data
 from tests.unit.chaos_harness.valid_histories import good
 
@@ -39,6 +41,16 @@ def test_faults_are_counted_by_cluster_size_and_by_overlap() -> None:
     assert counts["kill"] == ({"3": 1, "5": 2}, 0)
     assert counts["freeze"] == ({"3": 1, "5": 2}, 3)
     assert "3 chaos runs, of which 3 passed" in record.reliability()
+
+
+def test_a_company_run_that_passed_does_not_hide_one_that_failed() -> None:
+    failed = Report("abc", 1, 2_000, 90, ["deploy"], {"api": 5}, ["lost"], is_growth_checked=True)
+    for report in (failed, failed, Report("abc", 2, 30, 1)):
+        add("--company", asdict(report))
+
+    page = record.reliability()
+    assert page.count("90 minutes, 1 faults and changes, 5 correct results, 1 violations;") == 1
+    assert "0 violations, not checked for leaks" in page
 
 
 def test_unexplained_lease_expiries_are_reported() -> None:

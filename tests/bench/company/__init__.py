@@ -1,0 +1,1 @@
+"""The costs of running a whole company of processes on one cluster."""

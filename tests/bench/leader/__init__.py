@@ -1,0 +1,1 @@
+"""The throughput ceiling of one leader, with simulated worker nodes."""
