@@ -87,8 +87,11 @@ class Engine:
             return None
         return CompiledProgram(program, self.python, self.functions)
 
-    def compile(self, source: str) -> Program:
-        """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
+    def compile(self, source: str, *, has_valid_parts: bool = False) -> Program:
+        """Compile `source` and link the functions it calls. Raises `ExpressionError`.
+
+        `has_valid_parts` means that it only combines expressions that this engine has compiled.
+        """
         plain = self.compiler.compile(source, {})
         source_tokens = list(tokenizer.tokenize(source))
         # Engines report a function that is called before its definition as a free variable.
@@ -100,7 +103,8 @@ class Engine:
                 source = f'{source[:start]}$parse("{digits}"){source[end:]}'
             return self.compile(source)
         names = tuple(name for name in plain.names if name not in forward)
-        self._check(source_tokens, names)
+        if not has_valid_parts:
+            self._check(source_tokens, names)
         used = self._resolve_functions((*names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
         linked = _link(self.compiler, source, used) if used or forward else plain

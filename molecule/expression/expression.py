@@ -17,7 +17,7 @@ from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine
-from molecule.expression.field_usage import TYPED_VARIABLE, field_usage
+from molecule.expression.field_usage import TYPED_VARIABLE, FieldUsage, field_usage
 from molecule.expression.json_text import to_text
 from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
@@ -42,6 +42,15 @@ class Expression:
     program: Program
     field: str
     compiled: CompiledProgram | None = dataclasses.field(default=None, kw_only=True, compare=False)
+    _usage: FieldUsage | None = dataclasses.field(default=None, init=False, compare=False)
+
+    @property
+    def usage(self) -> FieldUsage:
+        """The fields that the expression reads, and those that it may return unchanged."""
+        # The shared cache of `field_usage` cannot hold the expressions of thousands of processes.
+        if (usage := self._usage) is None:
+            object.__setattr__(self, "_usage", usage := field_usage(self.source))
+        return usage
 
     @property
     def source(self) -> str:
@@ -261,7 +270,7 @@ def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
         return Expressions(items, None)
     parts = (f"{orjson.dumps(name).decode()}: ({item.source}\n)" for name, item in items.items())
     try:
-        program = engine.compile("{" + ", ".join(parts) + "}")
+        program = engine.compile("{" + ", ".join(parts) + "}", has_valid_parts=True)
     except ExpressionError:  # Too long or too deep when combined, so evaluate them one by one.
         return Expressions(items, None)
     return Expressions(items, program, engine.to_python(program))

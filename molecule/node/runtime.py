@@ -49,7 +49,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.proposer import Proposer
-from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.node.replication.read_barrier import ReadBarrier, SharedCatchUp
 from molecule.node.replication.replica import Replica
 from molecule.node.retention.scrub_api import ScrubApi
 from molecule.node.retention.scrubber import Scrubber
@@ -288,7 +288,9 @@ class Runtime:
     def _build_agent(self) -> None:
         config, launch, worker_metrics = self._config, self._launch, self.metrics.workers
         timing = config.effective_timing
-        self._state_queries = WorkerStateReader(lambda: self._replica.state, self._catch_up)
+        self._state_queries = WorkerStateReader(
+            lambda: self._replica.state, SharedCatchUp(self._catch_up)
+        )
         self._stored_packages = StoredPackages(
             state=lambda: self._replica.state,
             store=self._opened.store,

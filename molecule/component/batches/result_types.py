@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from molecule.expression.compiled.syntax import DOCUMENT, Path
 from molecule.expression.expression import NOTHING, Expression, Expressions, Nested
-from molecule.expression.field_usage import FieldUsage, field_usage
+from molecule.expression.field_usage import FieldUsage
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template
 from molecule.model.binary_properties import property_types
@@ -56,7 +56,7 @@ def mapped_types(
 
 def value_types(expression: Expression, document: Document, value: Any, names: Names) -> FieldTypes:
     """Return the field types of a whole value that one expression built from a document."""
-    usage = field_usage(expression.source)
+    usage = expression.usage
     if not usage.variables and not has_types(document.value, document.types):
         return NO_TYPES
     is_evident = usage.parts or (usage.copied and usage.copied.steps)
@@ -99,7 +99,7 @@ def result_type(
         fields = result[0] if type(result) is list else result  # Its name ends in `[]`.
         if type(fields) is dict:
             return nest(mapped_types(expression.inside, document, fields, names))
-    return _type_of(field_usage(expression.source), document, result, names)
+    return _type_of(expression.usage, document, result, names)
 
 
 def _type_of(usage: FieldUsage, document: Document, result: Any, names: Names | None) -> str:
@@ -194,7 +194,7 @@ def _type_at(path: Path, value: Any, types: FieldTypes, result: Any) -> str:
 
 def typed_results(expression: Expression, rows: Rows, results: list[Any], names: Names) -> Column:
     """Return an expression's results for a batch, with the types that `result_type` gives."""
-    usage = field_usage(expression.source)
+    usage = expression.usage
     if usage.copied is not None and usage.copied.root == "parent" and results:
         declared = _type_at(usage.copied, *_variable("parent", {}, names), results[0])
         return Column(results, declared=declared)

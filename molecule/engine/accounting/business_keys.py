@@ -107,7 +107,7 @@ def keys_of(run: Run, key: Key, part: Rows | list[Document]) -> tuple[IdList, li
     return _texts(entries.ids_of(part), _evaluate(key, part, names))
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4_096)
 def _copied_field(source: str) -> str:
     path = field_usage(source).copied
     return str(path.steps[-1]) if path and path.steps else ""
@@ -177,7 +177,7 @@ def _array_items(run: Run, head: Heading, part: Rows | list[Document]) -> list[D
 
 def _evaluate(expression: Expression, part: Rows | list[Document], names: Names) -> list[Any]:
     """Return each document's key. `a & "-" & b` has a value even without its fields."""
-    needed = set(field_usage(expression.source).required)
+    needed = set(expression.usage.required)
     if isinstance(part, Rows) and part.names:
         if needed and needed.isdisjoint(part.names):
             return []

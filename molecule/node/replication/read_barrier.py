@@ -35,3 +35,35 @@ class ReadBarrier:
         """Catch up if a majority is available. Otherwise leave the replica as it is."""
         with contextlib.suppress(MoleculeError):
             await self.catch_up()
+
+
+class SharedCatchUp:
+    """Lets the reads of many triggers share one request for the leader's commit index.
+
+    Invariant: a caller returns only after a successful request that started after its call.
+    """
+
+    def __init__(self, wait_for_commit_index: Callable[[], Awaitable[None]]) -> None:
+        self._wait_for_commit_index = wait_for_commit_index
+        self._started = 0
+        self._succeeded = 0
+        self._idle = asyncio.Event()
+        self._idle.set()
+
+    async def __call__(self) -> None:
+        """Wait until everything committed before this call is applied."""
+        needed = self._started + 1
+        while self._succeeded < needed:
+            if self._idle.is_set():
+                await self._request()
+            else:
+                await self._idle.wait()
+
+    async def _request(self) -> None:
+        self._idle.clear()
+        self._started += 1
+        try:
+            await self._wait_for_commit_index()
+            self._succeeded = self._started
+        finally:
+            self._idle.set()

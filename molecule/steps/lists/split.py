@@ -13,7 +13,6 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
-from molecule.expression.field_usage import field_usage
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
 from molecule.formats.records import (
@@ -197,7 +196,7 @@ class Split:
         items = value if isinstance(value, list) else [value]
         if self._schema is None:
             types = NO_TYPES  # Parts of the document itself inherit their types.
-            if field_usage(self._path.source).variables:
+            if self._path.usage.variables:
                 types = unnest(result_type(self._path, document, value, context.names))
             return ((item, types) for item in items)
         return _conformed(items, self.record_schema, context)

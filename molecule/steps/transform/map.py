@@ -1,6 +1,7 @@
 """The `map` step: transform each document with expressions."""
 
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from itertools import islice
 from typing import Any, Final
 
@@ -12,7 +13,6 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
-from molecule.expression.field_usage import field_usage
 from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -86,11 +86,6 @@ class Map:
         self._whole = config.expression("to") if is_single_expression else None
         self._fields = None if is_single_expression else config.expressions("to")
         self._merge = config.boolean("merge")
-        self.mapped_fields = (
-            self._fields.required_fields
-            if self._fields
-            else field_usage(config.expression("to").source).required
-        )
         self._flatten = config.texts("flatten")
         self._keep_empty = config.boolean("keep_empty")
         if self._keep_empty and not self._flatten:
@@ -100,7 +95,6 @@ class Map:
             if self._fields is None or self._merge or self._flatten:
                 raise InvalidConfig("nest needs field names in `to`, and neither merge nor flatten")
             self._nesting = Nesting(self._fields, config.expressions("group_by").items)
-            self.mapped_fields = ()
         elif config.expressions("group_by").items:
             raise InvalidConfig("group_by requires `nest: true`")
         self._schema = config.anything("schema")
@@ -113,6 +107,13 @@ class Map:
                 self.output_types.require_mapped(self._fields)
         self.fails_alone = self._conforms = self._schema is not None or bool(types)
         self._reshapes = bool(self._nesting or self._flatten)
+
+    @cached_property
+    def mapped_fields(self) -> tuple[str, ...]:
+        """The input fields that must exist. Builds and triggers do not pay for this analysis."""
+        if self._whole is not None:
+            return self._whole.usage.required
+        return self._fields.required_fields if self._fields and not self._nesting else ()
 
     def process(self, document: Document, context: StepContext) -> Emit | list[Emit]:
         """Emit the document with its new value or, with `flatten`, its rows."""

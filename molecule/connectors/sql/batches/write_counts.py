@@ -75,7 +75,7 @@ class WriteCounts:
         )
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4_096)
 def written_table(sql: str) -> str | None:
     """Return a statement's table, "" if it is unclear, or None if its count means nothing."""
     match = _WRITE.match(sql)

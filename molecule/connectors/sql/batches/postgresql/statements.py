@@ -196,7 +196,7 @@ class Statements:
         }
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4_096)
 def for_one(
     template: str,
     table: str,
