@@ -249,3 +249,21 @@ class HistoryReports:
             max((row[5] for row in stored), default=after_row),
             [OutcomeCount(*key, count) for key, count in buffered.items()],
         )
+
+    async def last_row(self) -> int:
+        """Return the highest row ID, which decreases if the newest rows are deleted."""
+        return int((await self._scan("SELECT coalesce(max(rowid), 0) FROM history", []))[0][0])
+
+    async def recount(
+        self, start_ms: int, bucket_ms: int, *, last_row: int, expected: int
+    ) -> list[OutcomeCount] | None:
+        """Count one bucket again up to `last_row`, or return None if it has `expected` rows."""
+        rows = (
+            "FROM history INDEXED BY history_by_end WHERE ended_at_ms >= ? AND ended_at_ms < ? "
+            "AND rowid <= ? AND instr(execution, ?) = 0"
+        )
+        values = [start_ms, start_ms + bucket_ms, last_row, part_ids.SEPARATOR]
+        if (await self._scan(f"SELECT count(*) {rows}", values))[0][0] == expected:
+            return None
+        sql = f"SELECT environment, process, state, count(*) {rows} GROUP BY 1, 2, 3"
+        return [OutcomeCount(start_ms, *row) for row in await self._scan(sql, values)]

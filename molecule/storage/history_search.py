@@ -7,9 +7,10 @@ select candidates: the query's conditions are always checked against the rows th
 
 import re
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
+from itertools import islice
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -53,6 +54,7 @@ SORT_FIELDS: Final = tuple(_SORT_FIELDS)
 _RARE_KEY_ROWS: Final = 2_000
 """A business key with fewer executions than this is looked up in its own index."""
 _SUMMARIES_AT_ONCE_MAX: Final = 32
+_SORTED_FIRST: Final = 512
 _IN_JSON: Final = "IN (SELECT value FROM json_each(?))"
 
 SortKey = tuple[Any, str]
@@ -203,12 +205,23 @@ class _Search:
             f"WHERE {' AND '.join(conditions)} ORDER BY 1 {self._direction}, 2 {self._direction}"
         )
         count = 1
-        with closing(self._execute(sql, values)) as cursor:
+        with closing(self._sorted(sql, values)) as cursor:
             while summaries := [
-                row[2] for row in cursor.fetchmany(count) if self._can_improve_page(row[:2])
+                row[2] for row in islice(cursor, count) if self._can_improve_page(row[:2])
             ]:
                 yield summaries
                 count = min(2 * count, _SUMMARIES_AT_ONCE_MAX)
+
+    def _sorted(self, sql: str, values: list[Any]) -> Generator[tuple[Any, ...], None, None]:
+        """Yield a query's rows. The first ones usually suffice, and need no full sort."""
+        count = 0
+        with closing(self._execute(f"{sql} LIMIT {_SORTED_FIRST}", values)) as first:
+            for row in first:
+                count += 1
+                yield row
+        if count == _SORTED_FIRST:
+            with closing(self._execute(f"{sql} LIMIT -1 OFFSET {count}", values)) as rest:
+                yield from rest
 
     def _can_improve_page(self, key: SortKey) -> bool:
         if len(self._page) < self._limit:

@@ -30,6 +30,9 @@ SCHEMA: Final = (
         min_duration INTEGER, max_duration INTEGER, row_ids TEXT NOT NULL, lines BLOB)""",
     "CREATE INDEX IF NOT EXISTS summaries_by_block ON history_summaries (block)",
     "CREATE INDEX IF NOT EXISTS summaries_by_end ON history_summaries (max_ended, max_execution)",
+    # With many processes, nearly every row has its own summary, and sorting them all is slow.
+    """CREATE INDEX IF NOT EXISTS summaries_by_acceptance
+        ON history_summaries (max_accepted, max_execution)""",
     "CREATE TABLE IF NOT EXISTS stale_blocks (block INTEGER PRIMARY KEY)",
     # SQLite reuses the highest row IDs, so the block that is now last is no longer full.
     f"""CREATE TRIGGER IF NOT EXISTS history_deleted AFTER DELETE ON history BEGIN

@@ -46,7 +46,7 @@ from tests.bench.bulk import comparison as bulk
 from tests.bench.bulk import dlt_install, lakehouse
 from tests.bench.bulk import jobs as bulk_jobs
 from tests.bench.company import workload as company
-from tests.bench.depth import erasure, record_search, repair_plan
+from tests.bench.depth import console_lists, erasure, record_search, repair_plan
 from tests.bench.depth import workload as depth
 from tests.bench.events import faults as event_faults
 from tests.bench.events import workload as events
@@ -116,6 +116,9 @@ WORKLOADS: Final = {
     "erasure": Workload(
         erasure.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
+    "lists": Workload(
+        console_lists.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
+    ),
     "repair-plan": Workload(
         repair_plan.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
@@ -178,6 +181,7 @@ _DESCRIPTIONS: Final = {
     "repair-plan": "planning the repair of 100,000 failed executions",
     "company": "CPU, memory, isolation, recovery and deployment with 2,000 processes",
     "leader": "the throughput ceiling of one leader with 50 simulated worker nodes",
+    "lists": "the console's lists with 2,000 processes and 500,000 executions",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

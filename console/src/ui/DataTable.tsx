@@ -1,5 +1,12 @@
 import { ArrowDown, ArrowUp } from "lucide-react";
+import { useState } from "react";
 import type { ReactNode } from "react";
+import { Button } from "./Button";
+import { formatCount } from "./format";
+import styles from "./Paged.module.css";
+
+/** Rendering thousands of rows at once takes seconds. */
+const ROWS_AT_ONCE = 100;
 
 export interface Column<Row> {
   header: string;
@@ -25,6 +32,14 @@ interface Props<Row> {
 export function DataTable<Row>(props: Props<Row>) {
   const { label, rows, rowKey, empty, sort, onSort } = props;
   const columns = props.columns.filter(({ isHidden }) => !isHidden);
+  const [shown, setShown] = useState(ROWS_AT_ONCE);
+  const [count, setCount] = useState(rows.length);
+  if (count !== rows.length) {
+    setCount(rows.length);
+    // A list that grows page by page already has its own button.
+    if (count <= shown && rows.length <= count + ROWS_AT_ONCE)
+      setShown(Math.max(shown, rows.length));
+  }
   if (!rows.length) return empty;
   return (
     <div className="table" role="group" aria-label={label} tabIndex={0}>
@@ -60,7 +75,7 @@ export function DataTable<Row>(props: Props<Row>) {
           </tr>
         </thead>
         <tbody>
-          {rows.map((row) => (
+          {rows.slice(0, shown).map((row) => (
             <tr key={rowKey(row)}>
               {columns.map(({ header, kind, cell }) => (
                 <td key={header} data-kind={kind}>
@@ -71,6 +86,13 @@ export function DataTable<Row>(props: Props<Row>) {
           ))}
         </tbody>
       </table>
+      {rows.length > shown && (
+        <div className={styles.more}>
+          <Button small onClick={() => setShown(2 * shown)}>
+            Show more rows ({formatCount(shown)} of {formatCount(rows.length)})
+          </Button>
+        </div>
+      )}
     </div>
   );
 }

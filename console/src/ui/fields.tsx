@@ -65,7 +65,7 @@ export function TextArea(props: Control<"textarea">) {
   );
 }
 
-type Option = string | { value: string; label: string };
+type Option = string | { value: string; label: string; disabled?: boolean };
 
 export function Select(props: Control<"select"> & { options: readonly Option[] }) {
   const { label, hideLabel, hint, error, onChange, options, ...rest } = props;
@@ -78,7 +78,7 @@ export function Select(props: Control<"select"> & { options: readonly Option[] }
               typeof option === "string" ? { value: option, label: option } : option,
             )
             .map((option) => (
-              <option key={option.value} value={option.value}>
+              <option key={option.value} value={option.value} disabled={option.disabled}>
                 {option.label}
               </option>
             ))}

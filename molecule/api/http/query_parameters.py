@@ -40,6 +40,11 @@ FRESH: Final = Parameter(
     "flag",
 )
 PAGE: Final = (LIMIT, CURSOR, FRESH)
+DEPLOYMENT_FILTERS: Final = (
+    Parameter("environment", "Name of the environment."),
+    Parameter("process", "Name of the process."),
+    Parameter("search", "Text that the name of the process contains."),
+)
 
 
 def validate(

@@ -39,7 +39,7 @@ from molecule.model.operations.processes import (
 )
 from molecule.model.responses.processes import ProcessPage, ProcessShape
 
-_FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+_FILTERS: Final = (*query_parameters.DEPLOYMENT_FILTERS, *PAGE)
 _SHOW: Final = (FRESH,)
 _DIFF: Final = (
     Parameter("from", "Hash prefix of the older version. Without it, all files count as new."),

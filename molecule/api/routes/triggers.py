@@ -29,7 +29,11 @@ from molecule.model.responses.processes import TriggerPage, TriggerShape
 from molecule.model.responses.queues_and_tables import QueueSteered
 
 _SHOW: Final = (FRESH,)
-_LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+_LIST: Final = (
+    *query_parameters.DEPLOYMENT_FILTERS,
+    Parameter("state", "Comma-separated trigger states, such as `failing,waiting`."),
+    *PAGE,
+)
 _OPENAPI: Final = (
     Parameter("via_site", "Describe the listeners that a hub relays to this site."),
     FRESH,

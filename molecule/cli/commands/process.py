@@ -134,11 +134,12 @@ _Process = Annotated[str, Parameter(help="Name of the process.")]
 def list_(
     *,
     environment: Annotated[str, Parameter(help="Show only processes in this environment.")] = "",
+    search: Annotated[str, Parameter(help="Show only processes whose name contains this.")] = "",
     page: PageOptions = PAGE,
     shared: CommonOptions = SHARED,
 ) -> None:
     """List deployed processes."""
-    query = non_empty(environment=environment) | page.query()
+    query = non_empty(environment=environment, search=search) | page.query()
     call = routes.LIST_PROCESSES.request("list processes", query=query)
     shared.request_and_print(call, columns=_COLUMNS)
 

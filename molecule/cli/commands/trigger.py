@@ -33,11 +33,13 @@ _Process = Annotated[str, Parameter(help="Name of the process that has the trigg
 def list_(
     *,
     environment: Annotated[str, Parameter(help="Show only triggers in this environment.")] = "",
+    search: Annotated[str, Parameter(help="Show only processes whose name contains this.")] = "",
+    state: Annotated[str, Parameter(help="Show only these states, such as failing,waiting.")] = "",
     page: PageOptions = PAGE,
     shared: CommonOptions = SHARED,
 ) -> None:
     """List triggers with their state, node, last success and last error."""
-    query = non_empty(environment=environment) | page.query()
+    query = non_empty(environment=environment, search=search, state=state) | page.query()
     call = routes.LIST_TRIGGERS.request("list triggers", query=query)
     shared.request_and_print(call, columns=_COLUMNS)
 

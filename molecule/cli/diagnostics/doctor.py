@@ -1,6 +1,6 @@
 """The `molecule doctor` command: run health checks through every node and suggest fixes."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Annotated, Any, Final
@@ -17,15 +17,19 @@ from molecule.cli.compliance import report as compliance_report
 from molecule.cli.diagnostics import node_checks, site_checks, storage_checks, workload_checks
 from molecule.client import routes
 
-PATHS: Final = (
+_LIST_PATHS: Final = (
     routes.LIST_TRIGGERS.path(),
     routes.LIST_PROCESSES.path(),
     routes.LIST_CONNECTIONS.path(),
+)
+PATHS: Final = (
+    *_LIST_PATHS,
     routes.GET_RETENTION.path(),
     routes.GET_UPGRADE.path(),
     workload_checks.OPEN_DEAD_LETTERS_PATH,
 )
 _CONCURRENCY: Final = 8
+_HEALTHY_TRIGGERS_SHOWN_MAX: Final = 20
 _SEVERITY_ORDER: Final = {"fault": 0, "note": 1, "ok": 2}
 _LEVEL_LABELS: Final = {"fault": "FAULT", "note": "note", "ok": "ok"}
 
@@ -52,17 +56,24 @@ def doctor(
     with shared.cluster() as cluster:
         snapshot = cluster_snapshot.probe(cluster, PATHS)
         tests: Mapping[str, Sequence[Mapping[str, Any]]] = {}
+        unread: list[Finding] = []
         # Both steps need a leader, or workers, which have no lease without one.
         if snapshot.leader is not None:
             snapshot = _with_details(cluster, snapshot)
+            unread = list(_unread_lists(snapshot))
             tests = {} if no_targets else _test_connections(cluster, snapshot)
-    return report_findings(run_checks(snapshot, tests), shared)
+    return report_findings(
+        sorted(
+            [*unread, *run_checks(snapshot, tests)], key=lambda entry: _SEVERITY_ORDER[entry.level]
+        ),
+        shared,
+    )
 
 
 def report_findings(findings: Sequence[Finding], shared: CommonOptions) -> int:
     """Print the findings in the requested format, and return the exit code."""
     if shared.output == "table":
-        _print(findings)
+        _print(_summarize_triggers(findings))
     else:
         output.show({"items": [entry._asdict() for entry in findings]}, form=shared.output)
     return ExitCode.FAILED if any(entry.level == "fault" for entry in findings) else ExitCode.DONE
@@ -102,10 +113,35 @@ def _run_node_checks(snapshot: ClusterSnapshot, warning: str) -> list[Finding]:
     return sorted(findings, key=lambda entry: _SEVERITY_ORDER[entry.level])
 
 
+def _export_paths(snapshot: ClusterSnapshot) -> list[str]:
+    """Return the paths of the process files, which only matter if a node lacks a library."""
+    if not any(node.response("checkup").get("extras_missing") for node in snapshot.nodes):
+        return []
+    environments = sorted({entry["environment"] for entry in snapshot.items("processes")})
+    return list(map(routes.EXPORT_ENVIRONMENT.path, environments))
+
+
+def _unread_lists(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    for path in (*_LIST_PATHS, *_export_paths(snapshot)):
+        if (name := path.removeprefix(routes.PREFIX)) not in snapshot.cluster:
+            message = "not checked, because the request was refused or timed out"
+            yield Finding("note", name, message, f"request GET {path} to see the error")
+
+
+def _summarize_triggers(findings: Sequence[Finding]) -> Sequence[Finding]:
+    """Replace many healthy triggers with one line, so that they do not hide the faults."""
+    rest = [
+        each for each in findings if each.level != "ok" or not each.about.startswith("trigger ")
+    ]
+    healthy = len(findings) - len(rest)
+    if healthy <= _HEALTHY_TRIGGERS_SHOWN_MAX:
+        return findings
+    return [*rest, Finding("ok", "triggers", f"{healthy:,} are running, listening or disabled")]
+
+
 def _with_details(cluster: ClusterClient, snapshot: ClusterSnapshot) -> ClusterSnapshot:
     """Add the sites, and each environment's process files for the missing-library check."""
-    environments = sorted({entry["environment"] for entry in snapshot.items("processes")})
-    paths = [routes.LIST_SITES.path(), *map(routes.EXPORT_ENVIRONMENT.path, environments)]
+    paths = [routes.LIST_SITES.path(), *_export_paths(snapshot)]
     return replace(
         snapshot,
         cluster={**snapshot.cluster, **cluster_snapshot.fetch_more(cluster, snapshot, paths)},

@@ -148,7 +148,11 @@ def _stuck_executions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
 def _dead_letters(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Report dead letters from the last hour as faults, and an older backlog as a note."""
     fresh: dict[str, int] = defaultdict(int)
-    unresolved = snapshot.items(OPEN_DEAD_LETTERS_PATH.removeprefix(routes.PREFIX))
+    path = OPEN_DEAD_LETTERS_PATH.removeprefix(routes.PREFIX)
+    unresolved = snapshot.items(path)
+    if snapshot.cluster.get(path, {}).get("next"):
+        message = f"only {len(unresolved):,} of the unresolved dead letters were checked"
+        yield Finding("note", "dead letters", message, "molecule deadletter list")
     for dead_letter in unresolved:
         if dead_letter["at_ms"] > snapshot.at_ms - HOUR_MS:
             fresh[dead_letter["process"]] += 1

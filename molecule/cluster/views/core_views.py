@@ -113,44 +113,44 @@ def list_deployments(state: ClusterState, *, process: str = "") -> list[dict[str
 
     With `process`, return only the deployments of that process, including deleted ones.
     """
-    views = []
-    for name in sorted(state.deployments):
-        deployment = state.deployments[name]
-        if deployment.process != process and (process or deployment.is_deleted):
-            continue
-        version = state.versions[deployment.process, deployment.version]
-        trigger = state.triggers.get(name)
-        views.append(
-            {
-                "environment": deployment.environment,
-                "process": deployment.process,
-                "version": deployment.version,
-                "activated_at_ms": deployment.activated_at_ms,
-                "actor": deployment.actor,
-                "replaced": deployment.replaced,
-                "deleted_at_ms": deployment.deleted_at_ms,
-                "former": [asdict(entry) for entry in deployment.former],
-                "has_trigger": version.has_trigger or version.listener is not None,
-                **({"replicates": True} if version_traits.REPLICATES in version.traits else {}),
-                "trigger_on": deployment.trigger_on,
-                "listener": listener_routes.address(deployment.environment, version.listener),
-                "trigger_node": trigger.node if trigger else "",
-                "trigger_token": trigger.token if trigger else 0,
-                **override_views.trigger_pause_view(
-                    state, deployment.environment, deployment.process
-                ),
-                **override_views.log_level_view(state, deployment.environment, deployment.process),
-                "failover": version.failover,
-                "timeout_ms": version.timeout_ms,
-                "priority": version.priority,
-                "share": version.share,
-                "overlap": version.overlap,
-                "durability": version.durability,
-                "deadline_breaches": [entry._asdict() for entry in deployment.breaches],
-                **_pause_view(deployment),
-            }
-        )
-    return views
+    names = (
+        name
+        for name, deployment in state.deployments.items()
+        if (deployment.process == process if process else not deployment.is_deleted)
+    )
+    return [deployment_view(state, state.deployments[name]) for name in sorted(names)]
+
+
+def deployment_view(state: ClusterState, deployment: Deployment) -> dict[str, Any]:
+    """Return one deployment with its active version and the node that runs its trigger."""
+    version = state.versions[deployment.process, deployment.version]
+    trigger = state.triggers.get((deployment.environment, deployment.process))
+    return {
+        "environment": deployment.environment,
+        "process": deployment.process,
+        "version": deployment.version,
+        "activated_at_ms": deployment.activated_at_ms,
+        "actor": deployment.actor,
+        "replaced": deployment.replaced,
+        "deleted_at_ms": deployment.deleted_at_ms,
+        "former": [asdict(entry) for entry in deployment.former],
+        "has_trigger": version.has_trigger or version.listener is not None,
+        **({"replicates": True} if version_traits.REPLICATES in version.traits else {}),
+        "trigger_on": deployment.trigger_on,
+        "listener": listener_routes.address(deployment.environment, version.listener),
+        "trigger_node": trigger.node if trigger else "",
+        "trigger_token": trigger.token if trigger else 0,
+        **override_views.trigger_pause_view(state, deployment.environment, deployment.process),
+        **override_views.log_level_view(state, deployment.environment, deployment.process),
+        "failover": version.failover,
+        "timeout_ms": version.timeout_ms,
+        "priority": version.priority,
+        "share": version.share,
+        "overlap": version.overlap,
+        "durability": version.durability,
+        "deadline_breaches": [entry._asdict() for entry in deployment.breaches],
+        **_pause_view(deployment),
+    }
 
 
 def _pause_view(deployment: Deployment) -> dict[str, Any]:

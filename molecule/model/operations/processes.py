@@ -48,7 +48,6 @@ class DryRunArguments(TypedDict, total=False):
 
 LIST_PROCESSES = ReadOperation(
     "processes",
-    whole_list=True,
     permission="process.list",
     scope=Scope.FILTERED,
     response=ProcessPage,

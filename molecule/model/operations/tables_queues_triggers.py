@@ -49,7 +49,6 @@ LIST_QUEUE_ITEMS = ReadOperation(
 )
 LIST_TRIGGERS = ReadOperation(
     "triggers",
-    whole_list=True,
     permission="trigger.list",
     scope=Scope.FILTERED,
     response=TriggerPage,

@@ -35,10 +35,12 @@ from molecule.model.settings.outbound_list import Destination, OutboundList
 from molecule.node.access import version_permissions
 from molecule.node.access.promotion_records import settings_digest
 from molecule.node.actions.deployments.deploy import Deployer
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.version_cache import VersionCache
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.tenants import single_process_deployment
 from molecule.node.tenants.single_process_deployment import SingleProcess
@@ -61,6 +63,11 @@ class ConnectionFileQueries:
 
     def __init__(self, state: Callable[[], ClusterState], sources: SourceQueries) -> None:
         self._state, self._sources = state, sources
+        self._by_version = VersionCache(state, self._connection_files)
+
+    async def _connection_files(self, version: Version) -> list[tuple[str, str]]:
+        files = orjson.loads(await self._sources.package(version))["files"]
+        return [(path, text) for path, text in files.items() if stored_connections.name_of(path)]
 
     @handles_read(GET_CONNECTION_FILES)
     async def files(self, environment: str, _query: Mapping[str, str]) -> View:
@@ -71,10 +78,11 @@ class ConnectionFileQueries:
         settings = lossless_json.loads_stored(stored)
         texts = list(stored_connections.files_in(settings).items())
         state = self._state()
-        for each in sorted(state.deployed_in(environment), key=lambda each: each.activated_at_ms):
+        active = sorted(state.deployed_in(environment), key=lambda each: each.activated_at_ms)
+        async for each in in_slices(active):
             version = state.versions[each.process, each.version]
             if version.gates:
-                texts += orjson.loads(await self._sources.package(version))["files"].items()
+                texts += await self._by_version.get(version)
         by_name = {stored_connections.name_of(path): (path, text) for path, text in texts}
         files = dict(file for name, file in by_name.items() if name)
         files[f"environments/{environment}.yaml"] = environment_export.format_environment(

@@ -18,6 +18,7 @@ from molecule.node.access.request_guard import current_caller
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.version_cache import VersionCache
 from molecule.node.submission.submitter import find_deployment
 
 
@@ -28,7 +29,7 @@ class ToolHandlers:
         self, state: Callable[[], ClusterState], sources: SourceQueries, tasks: WorkerTasks
     ) -> None:
         self._state, self._sources, self._tasks = state, sources, tasks
-        self._by_version: dict[str, View | None] = {}
+        self._tools = VersionCache(state, self._tool)
 
     @handles_read(mcp.LIST_TOOLS)
     async def _list(self, _name: str, _query: Mapping[str, str]) -> View:
@@ -43,7 +44,7 @@ class ToolHandlers:
         tools = [
             {"environment": environment, "process": version.process, **tool}
             for environment, version in permitted
-            if (tool := await self._tool(version)) is not None
+            if (tool := await self._tools.get(version)) is not None
         ]
         return {"tools": tools}
 
@@ -53,7 +54,7 @@ class ToolHandlers:
         state, process = self._state(), ProcessName(call.name)
         deployment = find_deployment(state, process, call.arguments["environment"])
         version = state.versions[process, deployment.version]
-        tool = await self._tool(version)
+        tool = await self._tools.get(version)
         if tool is None:
             raise NotFound(f"process {process} is not a tool: it needs a trigger of type mcp")
         arguments = {"schema": tool["schema"], "input": call.arguments["input"]}
@@ -62,12 +63,7 @@ class ToolHandlers:
         return {"version": version.id, "is_volatile": version.durability == "volatile"}
 
     async def _tool(self, version: Version) -> View | None:
-        if version.id in self._by_version:
-            return self._by_version[version.id]
         package = await self._sources.package(version)
         # Most processes cannot be tools, which saves parsing them.
         text = (await self._sources.describe(package)).get("tool") if b"mcp" in package else ""
-        active = {deployment.version for deployment in self._state().deployments.values()}
-        self._by_version = {key: tool for key, tool in self._by_version.items() if key in active}
-        self._by_version[version.id] = lossless_json.loads_stored(text) if text else None
-        return self._by_version[version.id]
+        return lossless_json.loads_stored(text) if text else None

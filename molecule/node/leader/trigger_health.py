@@ -20,6 +20,7 @@ from molecule.cluster.views import replication_views
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import GroupId, NodeId
 from molecule.model.runtime import trigger_offsets
+from molecule.node.clocks.time_slices import in_slices
 from molecule.scheduler import deadline_checks
 from molecule.telemetry.metrics.trigger_metrics import TriggerSample
 from molecule.wire.v1 import peer_pb2 as p
@@ -55,7 +56,10 @@ class TriggerHealthClient:
         if leader is not None and any(deployment["trigger_node"] for deployment in deployments):
             reports = await self._fetch(leader)
         index = None if reports is None else index_reports(reports)
-        return [{**deployment, **health_fields(deployment, index)} for deployment in deployments]
+        return [
+            {**deployment, **health_fields(deployment, index)}
+            async for deployment in in_slices(deployments)
+        ]
 
     async def _fetch(self, leader: str) -> p.TriggersReply | None:
         try:
@@ -194,19 +198,6 @@ def _slot_lag_s(group: Group | None, health: w.TriggerHealth, *, now_ms: int) ->
         return None
     current_at_ms = trigger_offsets.slot_current_at_ms(group.name)
     return None if current_at_ms is None else max(0, now_ms - current_at_ms) / 1000
-
-
-def with_restore_holds(state: ClusterState, deployments: Sequence[Deployment]) -> list[Deployment]:
-    """Add why a trigger may not run: `trigger_held` after a restore, or `sites_only` on a hub."""
-    held = {name for name, deployment in state.deployments.items() if deployment.held is not None}
-    return [
-        {
-            **deployment,
-            "trigger_held": (deployment["environment"], deployment["process"]) in held,
-            "sites_only": not state.runs_here(deployment["environment"]),
-        }
-        for deployment in deployments
-    ]
 
 
 def _trigger_state(

@@ -5,11 +5,12 @@ Invariant: a caller gets only files of versions that it may read, and connection
 
 import asyncio
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Final
+from weakref import WeakValueDictionary
 
 import orjson
 
@@ -22,13 +23,14 @@ from molecule.definition.resources import stored_connections
 from molecule.model.operations.base import USE_CONNECTION
 from molecule.model.operations.deployments import GET_VERSION
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.version_cache import VersionCache
 from molecule.wire.v1 import worker_pb2 as w
 
 _PROCESS_NAME: Final = re.compile(rb"""^process:[ \t]*["']?([a-z0-9-]+)""", re.MULTILINE)
 _ALWAYS_INCLUDED: Final = ("connections", "connectors", "functions", "schemas")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, weakref_slot=True)
 class _File:
     path: str
     content: bytes
@@ -46,7 +48,8 @@ class DeployedFiles:
 
     def __init__(self, state: Callable[[], ClusterState], sources: SourceQueries) -> None:
         self._state, self._sources = state, sources
-        self._by_version: dict[str, tuple[_File, ...]] = {}
+        self._by_version = VersionCache(state, self._files)
+        self._shared: WeakValueDictionary[tuple[str, bytes], _File] = WeakValueDictionary()
 
     async def under(self, actor: Actor, environment: str, files: Mapping[str, bytes]) -> w.Deployed:
         """Return an environment's settings, and the deployed files that `files` do not replace.
@@ -66,7 +69,9 @@ class DeployedFiles:
         ):
             target = Resource(environment, deployment.process)
             may_read = policy.allows(actor, GET_VERSION.permission, target)
-            for file in await self._files(state.versions[deployment.process, deployment.version]):
+            for file in await self._by_version.get(
+                state.versions[deployment.process, deployment.version]
+            ):
                 if may_read or _may_use(actor, environment, file):
                     available[file.key] = file
                     if file.folder == "connectors":
@@ -75,21 +80,13 @@ class DeployedFiles:
             # Each version has only the operations that it uses.
             merged = await asyncio.to_thread(_merge, tuple(copies))
             available[key] = replace(available[key], content=merged)
-        self._forget_inactive()
         selected = await asyncio.to_thread(_select, own, available)
         return w.Deployed(environment=environment, settings=settings, files=selected)
 
     async def _files(self, version: Version) -> tuple[_File, ...]:
-        if version.id not in self._by_version:
-            package = await self._sources.package(version)
-            known = [file for files in self._by_version.values() for file in files]
-            self._by_version[version.id] = await asyncio.to_thread(_unpack, package, known)
-        return self._by_version[version.id]
-
-    def _forget_inactive(self) -> None:
-        active = {deployment.version for deployment in self._state().deployments.values()}
-        for version in self._by_version.keys() - active:
-            del self._by_version[version]
+        """Return a package's files. Known ones are reused, because versions share tables."""
+        files = await asyncio.to_thread(_unpack, await self._sources.package(version))
+        return tuple(self._shared.setdefault((file.path, file.content), file) for file in files)
 
 
 @lru_cache(maxsize=16)
@@ -103,11 +100,8 @@ def _may_use(actor: Actor, environment: str, file: _File) -> bool:
     )
 
 
-def _unpack(package: bytes, known: Iterable[_File]) -> tuple[_File, ...]:
-    """Return a package's files. Those in `known` are reused, because versions share tables."""
-    shared = {file: file for file in known}
-    files = _describe(_encode(orjson.loads(package)["files"]))
-    return tuple(shared.get(file, file) for file in files)
+def _unpack(package: bytes) -> list[_File]:
+    return _describe(_encode(orjson.loads(package)["files"]))
 
 
 def _encode(files: Mapping[str, str]) -> dict[str, bytes]:

@@ -1,17 +1,18 @@
 """Query deployed processes, their connections and the credentials of their environments."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.views import connection_views, core_views, credential_views
 from molecule.model.errors import NotFound
 from molecule.model.operations.connections import GET_CONNECTION, LIST_CONNECTIONS, LIST_CREDENTIALS
 from molecule.model.operations.processes import GET_PROCESS, LIST_PROCESSES
 from molecule.node.access import visibility
-from molecule.node.leader import trigger_health
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import version_origin
+from molecule.node.queries.list_pages import page_bounds
 
 
 class DeploymentQueries:
@@ -29,15 +30,42 @@ class DeploymentQueries:
         self._confirmed_leader = confirmed_leader
 
     @handles_read(LIST_PROCESSES)
-    async def processes(self, _name: str, query: Mapping[str, str]) -> View:
-        """Return the deployments, optionally only those of one environment."""
-        wanted = query.get("environment", "")
-        items = [
-            view
-            for view in visibility.filter_views(core_views.list_deployments(self._state()))
-            if not wanted or view["environment"] == wanted
-        ]
-        return {"items": await self._with_triggers(items), "next": None}
+    async def _processes(self, _name: str, query: Mapping[str, str]) -> View:
+        return await self._page(await self._select(query), query)
+
+    async def with_trigger(self, query: Mapping[str, str]) -> View:
+        """Return a page of the deployments that have a trigger and match the query."""
+        return await self._page(await self._select(query, needs_trigger=True), query)
+
+    async def _select(
+        self, query: Mapping[str, str], *, needs_trigger: bool = False
+    ) -> list[DeploymentName]:
+        state, search = self._state(), query.get("search", "").strip().lower()
+        environment, process = query.get("environment", ""), query.get("process", "")
+
+        def is_listed(name: DeploymentName) -> bool:
+            deployment = state.deployments[name]
+            if deployment.is_deleted or not visibility.includes(*name):
+                return False
+            version = state.versions[deployment.process, deployment.version]
+            return not needs_trigger or version.has_trigger or version.listener is not None
+
+        names = sorted(
+            name
+            for name in state.deployments
+            if environment in ("", name[0]) and process in ("", name[1]) and search in name[1]
+        )
+        return [name async for name in in_slices(names) if is_listed(name)]
+
+    async def _page(self, names: Sequence[DeploymentName], query: Mapping[str, str]) -> View:
+        """Build the views of only the requested page."""
+        state = self._state()
+        start, end = page_bounds(query, default_limit=len(names))
+        views = (
+            core_views.deployment_view(state, state.deployments[name]) for name in names[start:end]
+        )
+        items = await self._with_triggers(views)
+        return {"items": items, "next": str(end) if end < len(names) else None}
 
     @handles_read(GET_PROCESS)
     async def _process(self, name: str, _query: Mapping[str, str]) -> View:
@@ -58,14 +86,19 @@ class DeploymentQueries:
             "held_keys": visibility.filter_views(held),
         }
 
-    async def _with_triggers(self, deployments: Sequence[View]) -> list[View]:
+    async def _with_triggers(self, deployments: Iterable[View]) -> list[View]:
         state = self._state()
         sourced = [
-            {**view, "source": version_origin.source_of(state, view["version"])}
-            for view in deployments
+            {
+                **view,
+                "source": version_origin.source_of(state, view["version"]),
+                "trigger_held": state.deployments[view["environment"], view["process"]].held
+                is not None,
+                "sites_only": not state.runs_here(view["environment"]),
+            }
+            async for view in in_slices(deployments)
         ]
-        with_holds = trigger_health.with_restore_holds(state, sourced)
-        return await self._triggers.add_to(with_holds, self._confirmed_leader())
+        return await self._triggers.add_to(sourced, self._confirmed_leader())
 
     @handles_read(LIST_CONNECTIONS)
     async def _connections(self, _name: str, query: Mapping[str, str]) -> View:

@@ -11,7 +11,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
-from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.hybrid import site_header
 from molecule.model.naming import http_path
@@ -22,6 +22,7 @@ from molecule.node.access.request_guard import current_caller
 from molecule.node.access.roles import site_grants
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.version_cache import VersionCache
 
 
 class OpenApiQueries:
@@ -30,8 +31,8 @@ class OpenApiQueries:
     def __init__(
         self, state: Callable[[], ClusterState], sources: SourceQueries, records: RecordStore
     ) -> None:
-        self._state, self._sources, self._records = state, sources, records
-        self._by_version: dict[str, View] = {}
+        self._state, self._records = state, records
+        self._parts = VersionCache(state, sources.openapi)
 
     @handles_read(GET_OPENAPI)
     async def _describe(self, environment: str, query: Mapping[str, str]) -> View:
@@ -56,16 +57,8 @@ class OpenApiQueries:
             "openapi": "3.1.0",
             "info": {"title": f"{environment} API", "version": digest.hexdigest()[:12]},
             "servers": [{"url": (f"/sites/{site}" if site else "") + f"/in/{environment}"}],
-            **merge([part for version in versions if (part := await self._part(version))]),
+            **merge([part for version in versions if (part := await self._parts.get(version))]),
         }
-
-    async def _part(self, version: Version) -> View:
-        if (part := self._by_version.get(version.id)) is None:
-            part = await self._sources.openapi(version)
-            active = {deployment.version for deployment in self._state().deployments.values()}
-            self._by_version = {key: old for key, old in self._by_version.items() if key in active}
-            self._by_version[version.id] = part
-        return part
 
 
 def _may_see(actor: Actor, process: Resource) -> bool:

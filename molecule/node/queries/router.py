@@ -138,7 +138,7 @@ class QueryRouter:
             OperatorControlQueries(
                 state=state,
                 locator=self.locator,
-                processes=deployments.processes,
+                processes=deployments.with_trigger,
                 page_size_max=page_size_max,
             ),
             ReplicationQueries(state=state, store=store, read=self.read),

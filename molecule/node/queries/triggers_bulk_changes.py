@@ -22,16 +22,23 @@ from molecule.node.access.payloads.declared_queues import UNDECLARED, DeclaredNa
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.resource_locator import ResourceLocator
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
+from molecule.node.queries.list_pages import page_of
 
-Read = Callable[[str, Mapping[str, str]], Awaitable[View]]
+Read = Callable[[Mapping[str, str]], Awaitable[View]]
+
+_TRIGGER_STATES: Final = (
+    *("running", "listening", "starting", "throttled", "failing", "waiting"),
+    *("paused", "held", "off", "at_sites", "unknown"),
+)
 
 
 class OperatorControlQueries:
     """Reads triggers, bulk actions and the change history.
 
-    Triggers are named `ENVIRONMENT/PROCESS`. `processes` reads the deployments.
+    Triggers are named `ENVIRONMENT/PROCESS`. `processes` reads the deployments that have one.
     """
 
     def __init__(
@@ -49,18 +56,25 @@ class OperatorControlQueries:
 
     @handles_read(LIST_TRIGGERS)
     async def _triggers(self, _name: str, query: Mapping[str, str]) -> View:
-        page = await self._processes("", query)
-        triggers = [
-            _trigger_view(self._state(), deployment)
-            for deployment in page["items"]
-            if deployment["has_trigger"]
-        ]
-        return {"items": triggers, "next": None}
+        page = await (self._in_states(query) if query.get("state") else self._processes(query))
+        triggers = [_trigger_view(self._state(), each) async for each in in_slices(page["items"])]
+        return {"items": triggers, "next": page["next"]}
+
+    async def _in_states(self, query: Mapping[str, str]) -> View:
+        states = {state.strip().lower() for state in query["state"].split(",")}
+        if unknown := states.difference(_TRIGGER_STATES):
+            valid = ", ".join(_TRIGGER_STATES)
+            message = f"state: unknown state {min(unknown)!r} (valid states: {valid})"
+            raise InvalidInput(message, field="state")
+        filters = {name: text for name, text in query.items() if name not in ("limit", "cursor")}
+        deployments = (await self._processes(filters))["items"]
+        return page_of([each for each in deployments if each["trigger_state"] in states], query)
 
     @handles_read(GET_TRIGGER)
     async def _trigger(self, name: str, _query: Mapping[str, str]) -> View:
         environment, _, process = name.partition("/")
-        for trigger in (await self._triggers("", {"environment": environment}))["items"]:
+        query = {"environment": environment, "process": process}
+        for trigger in (await self._triggers("", query))["items"]:
             if trigger["process"] == process:
                 return dict(trigger)
         raise NotFound(f"no process {process} with a trigger is deployed in {environment}")

@@ -1,17 +1,31 @@
 """Compare two versions, and list what the processes of an environment depend on."""
 
+import hashlib
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import NamedTuple
 
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.definition.imported.connector_file import is_connector_file
+from molecule.definition.resources import stored_connections
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import environments
 from molecule.node.access.promotion_records import ProcessChange
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.source_files import SourceQueries, find_version
+from molecule.node.queries.version_cache import VersionCache
 from molecule.node.tenants import promotion_diffs
+
+
+class _Uses(NamedTuple):
+    """The dependencies of a version that are the same in every environment."""
+
+    view: View
+    steps: Mapping[str, list[str]]
+    definitions: Mapping[str, bytes]
+    """For each connection, a digest of the files that define it."""
 
 
 class DeploymentReviews:
@@ -20,9 +34,13 @@ class DeploymentReviews:
     def __init__(self, *, state: Callable[[], ClusterState], sources: SourceQueries) -> None:
         self._state = state
         self._sources = sources
-        # A worker compiles a version to find its dependencies, so the results of each
-        # environment's last read are kept, by settings digest, process and version.
-        self._cache: dict[str, dict[tuple[str, str, str], View]] = {}
+        # A worker compiles a version to find its dependencies. After a change of the settings, it
+        # only compiles one version for each connection.
+        self._uses = VersionCache(state, self._find_uses)
+        self._targets: dict[str, tuple[str, dict[bytes, View], set[str]]] = {}
+        """By environment: the digest of its settings, the connections by their definition, and
+        the versions that were checked against those settings.
+        """
 
     @handles_read(environments.COMPARE_VERSIONS)
     async def compare(self, name: str, query: Mapping[str, str]) -> View:
@@ -50,33 +68,51 @@ class DeploymentReviews:
             raise NotFound(f"there is no environment {name}")
         digest = state.environments[name].digest
         settings = await self._sources.settings(name)
-        cached = self._cache.setdefault(name, {})
-        current: dict[tuple[str, str, str], View] = {}
-        for deployment in sorted(state.deployed_in(name), key=lambda each: each.process):
-            process, version = deployment.process, deployment.version
-            key = (digest, process, version)
-            if (view := cached.get(key)) is None:
-                package = await self._sources.package(state.versions[process, version])
-                description = await self._sources.describe(package, settings)
-                view = {"process": process, "version": version, **_dependencies(description)}
-            current[key] = cached[key] = view
-        self._cache[name] = current
-        return {"items": list(current.values())}
+        if name not in self._targets or self._targets[name][0] != digest:
+            self._targets[name] = (digest, {}, set())
+        _, targets, checked = self._targets[name]
+        items = []
+        async for deployment in in_slices(state.deployed_in(name)):
+            version = state.versions[deployment.process, deployment.version]
+            uses = await self._uses.get(version)
+            is_known = all(definition in targets for definition in uses.definitions.values())
+            if not is_known and version.id not in checked:
+                targets |= await self._find_targets(version, uses, settings)
+                checked.add(version.id)
+            connections = [
+                {**targets[definition], "steps": uses.steps.get(connection, [])}
+                for connection, definition in uses.definitions.items()
+                if definition in targets
+            ]
+            items.append({**uses.view, "connections": connections})
+        return {"items": items}
 
+    async def _find_uses(self, version: Version) -> _Uses:
+        description = await self._sources.describe(await self._sources.package(version))
+        files = description["files"]
+        connectors = [text for path, text in files.items() if is_connector_file(path)]
+        view = {
+            "process": version.process,
+            "version": version.id,
+            "schemas": description.get("schemas", []),
+            "lookup_tables": [path for path in files if path.startswith("tables/")],
+        }
+        definitions = {
+            name: hashlib.sha256(repr((text, connectors)).encode()).digest()
+            for path, text in files.items()
+            if (name := stored_connections.name_of(path))
+        }
+        return _Uses(view, description.get("steps_by_connection", {}), definitions)
 
-def _dependencies(description: Mapping[str, Any]) -> View:
-    fit = description["fit"]
-    steps = description.get("steps_by_connection", {})
-    references = fit.get("credentials_by_connection", {})
-    return {
-        "connections": [
-            {
+    async def _find_targets(
+        self, version: Version, uses: _Uses, settings: bytes
+    ) -> dict[bytes, View]:
+        fit = (await self._sources.describe(await self._sources.package(version), settings))["fit"]
+        references = fit.get("credentials_by_connection", {})
+        return {
+            uses.definitions[target["connection"]]: {
                 **target,
-                "steps": steps.get(target["connection"], []),
                 "credentials": list(filter(is_name, references.get(target["connection"], []))),
             }
             for target in fit["targets"]
-        ],
-        "schemas": description.get("schemas", []),
-        "lookup_tables": [path for path in description["files"] if path.startswith("tables/")],
-    }
+        }

@@ -1,6 +1,5 @@
 """Render metrics in the Prometheus text format or in OpenMetrics, which supports exemplars."""
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum
 from functools import cache
@@ -78,8 +77,6 @@ def _render_samples(samples: Sequence[Sample], form: MetricsFormat) -> Iterator[
                 end = f" # {{{trace}}} {number(exemplar.value)} {exemplar.timestamp}"
             lines.append(f"{series} {number(sample.value)}{end}\n")
         yield "".join(lines).encode()
-        if len(lines) == _SLICE:
-            time.sleep(0)  # Releases the interpreter lock, for which the event loop may be waiting.
 
 
 def _format_label(label: tuple[str, str]) -> str:

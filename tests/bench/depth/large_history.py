@@ -1,6 +1,7 @@
 """Write a large history directly into a state store, and list the searches to time on it."""
 
 import random
+from collections.abc import Sequence
 from typing import Final
 
 import orjson
@@ -13,6 +14,7 @@ from tests.unit.cluster import builders
 
 _BATCH: Final = 10_000
 INTERVAL_MS: Final = 10
+_DEPLOYMENTS: Final = [(ENVIRONMENT, backlog_name(number)) for number in range(BACKLOG_PROCESSES)]
 
 
 def searches(*, now_ms: int, count: int) -> dict[str, str]:
@@ -40,24 +42,31 @@ def searches(*, now_ms: int, count: int) -> dict[str, str]:
     }
 
 
-async def fill(store: StateStore, *, now_ms: int, count: int) -> None:
-    """Add `count` finished executions of twenty processes. One in ten failed."""
+async def fill(
+    store: StateStore,
+    *,
+    now_ms: int,
+    count: int,
+    deployments: Sequence[tuple[str, str]] = _DEPLOYMENTS,
+    interval_ms: int = INTERVAL_MS,
+) -> None:
+    """Add `count` finished executions of these environments and processes. One in ten failed."""
     replica = builders.Replica()
     view = dict(replica.end("e1", replica.start("e1")).changes.history[0].view)
     rng = random.Random(1)
 
     def row(number: int) -> HistoryRow:
-        ended_ms = now_ms - (count - number) * INTERVAL_MS
+        ended_ms = now_ms - (count - number) * interval_ms
         accepted_ms = ended_ms - int(rng.lognormvariate(4, 1))
         name = make_id(accepted_ms, rng.getrandbits(UNIQUE_BITS))
-        process = backlog_name(rng.randrange(BACKLOG_PROCESSES))
+        environment, process = rng.choice(deployments)
         track = {"order": f"PO-{number:07}", "region": rng.choice(("EU", "US"))}
         is_failed = number == 10 or rng.random() < 0.1
         state = "FAILED" if is_failed else "COMPLETED"
         view.update(
             id=name,
             origin=name,
-            environment=ENVIRONMENT,
+            environment=environment,
             process=process,
             state=state,
             track=track,
@@ -66,7 +75,7 @@ async def fill(store: StateStore, *, now_ms: int, count: int) -> None:
             error_code="declined" if is_failed else "",
             error=f"{track['order']} was declined" if is_failed else "",
         )
-        columns = (name, process, ENVIRONMENT, state, accepted_ms, ended_ms, store.mark.index)
+        columns = (name, process, environment, state, accepted_ms, ended_ms, store.mark.index)
         return HistoryRow(*columns, tuple(track.items()), orjson.dumps(view))
 
     for start in range(0, count, _BATCH):

@@ -2,6 +2,7 @@
 
 import re
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import httpx2
 import pytest
@@ -272,3 +273,13 @@ async def test_rows_with_long_keys_are_reached_and_those_behind_them_too(
 
     assert (page.status_code, node_client.calls[-1].query["cursor"]) == (200, key)
     assert (await http.get(f"/api/v1/tables/dev/pages/{key}")).status_code == 200
+
+
+@pytest.mark.usefixtures("own_app")
+async def test_a_slow_scrape_of_a_responsive_node_is_complete(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    replies = [Mock(json=b'{"started": true}'), Mock(json=b'{"text": "molecule_raft_term 4"}')]
+    read = AsyncMock(side_effect=[OutcomeUnknown("timed out"), *replies])
+    monkeypatch.setattr(node_client, "read", read)
+    assert (await http.get("/metrics")).text.startswith("molecule_raft_term 4")

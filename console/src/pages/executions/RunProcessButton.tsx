@@ -3,7 +3,7 @@ import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import { parseJson } from "@/api/json";
-import { useAction, useRead } from "@/api/queries";
+import { useAction } from "@/api/queries";
 import { useCan, useShares } from "@/app/session";
 import {
   Button,
@@ -19,6 +19,7 @@ import {
 import type { ButtonProps } from "@/ui/Button";
 import { JsonField } from "@/ui/JsonField";
 import { executionHref } from "./links";
+import { useProcessChoices } from "./useProcessChoices";
 
 const PERMISSION = "execution.submit";
 
@@ -56,11 +57,14 @@ function RunDialog({ environment, process, onClose }: Scope & { onClose: () => v
   const [text, setText] = useState("{}");
   const [isList, setList] = useState(false);
   const [key, setKey] = useState<string>(() => crypto.randomUUID());
-  const list = useRead("/processes", { query: { limit: 1000 } });
+  const {
+    query: list,
+    searchField,
+    lastOptions,
+  } = useProcessChoices({ environment, process: isFixed ? process : undefined });
   const deployments = new Map(
     list.data?.items
       .filter((item) => !item.deleted_at_ms && can({ permission: PERMISSION, ...item }))
-      .filter((item) => !environment || item.environment === environment)
       .map((item) => [`${item.process} in ${item.environment}`, item]),
   );
 
@@ -97,18 +101,23 @@ function RunDialog({ environment, process, onClose }: Scope & { onClose: () => v
         }}
       >
         <p className="muted">This is a real run: its steps send requests and change data.</p>
+        {searchField}
         {!isFixed && (
           <Select
             label="Process"
             hint={
-              list.data && !deployments.size
+              list.data && !deployments.size && !searchField
                 ? "No process that you may run is deployed. Deploy one from the Processes page."
                 : undefined
             }
             required
             value={choice}
             onChange={setChoice}
-            options={[{ value: "", label: "Choose a process" }, ...[...deployments.keys()].sort()]}
+            options={[
+              { value: "", label: "Choose a process" },
+              ...[...deployments.keys()].sort(),
+              ...lastOptions,
+            ]}
           />
         )}
         <JsonField

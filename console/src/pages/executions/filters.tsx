@@ -2,11 +2,11 @@
 
 import { X } from "lucide-react";
 import { useEffect, useEffectEvent, useState } from "react";
-import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { Button, Select, TextField, useUrlState } from "@/ui";
 import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import styles from "./executions.module.css";
+import { useProcessChoices } from "./useProcessChoices";
 
 const TYPING_MS = 250;
 const HOUR_MS = 3_600_000;
@@ -35,13 +35,12 @@ export function ScopeFilters() {
   const [environment] = useUrlState("environment");
   const [process, setProcess] = useUrlState("process");
   const enabled = can({ permission: "process.list", anywhere: true });
-  const deployments = useRead("/processes", { query: { limit: 1000 } }, { enabled }).data?.items;
-  const names = (deployments ?? [])
-    .filter((item) => !environment || item.environment === environment)
-    .map((item) => item.process);
+  const { query, searchField, lastOptions } = useProcessChoices({ environment }, enabled);
+  const names = query.data?.items.map((item) => item.process) ?? [];
   return (
     <>
       <EnvironmentFilter />
+      {searchField}
       <Select
         label="Process"
         value={process}
@@ -49,6 +48,7 @@ export function ScopeFilters() {
         options={[
           { value: "", label: "All processes" },
           ...[...new Set([...names, process])].filter(Boolean).sort(),
+          ...lastOptions,
         ]}
       />
       <TimeFilter />

@@ -12,7 +12,7 @@ export function useSources(nowMs: number) {
   const can = useCan();
   const given = (permission: string) => ({ enabled: can({ permission, anywhere: true }) });
   const since = nowMs - (nowMs % WINDOW_STEP_MS) - DAY_MS;
-  const all = { query: { limit: 1000 } };
+  const stopped = { query: { state: "failing,held" } };
   const reads = {
     cluster: useRead("/cluster", {}, given("cluster.read")),
     parked: useRead("/executions", { query: { state: PARKED_STATES } }, given("execution.list")),
@@ -25,8 +25,8 @@ export function useSources(nowMs: number) {
     approvals: useRead("/approvals", { query: { show: false } }, given("approval.list")),
     promotions: useRead("/promotions", {}, given("promotion.list")),
     alerts: useRead("/alerts", {}, given("alert.list")),
-    triggers: useRead("/triggers", all, given("trigger.list")),
-    connections: useRead("/connections", all, given("connection.list")),
+    triggers: useRead("/triggers", stopped, given("trigger.list")),
+    connections: useRead("/connections", {}, given("connection.list")),
   };
   const entries = Object.entries(reads);
   return {

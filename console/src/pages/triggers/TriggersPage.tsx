@@ -1,9 +1,9 @@
-import { CalendarClock, Zap } from "lucide-react";
-import { usePages } from "@/api/paging";
-import { Badge, Card, DataTable, EmptyState, Page, Tabs, Time, useUrlState } from "@/ui";
+import { CalendarClock, SearchX, Zap } from "lucide-react";
+import { useRead } from "@/api/queries";
+import { Badge, Card, DataTable, EmptyState, Loaded, Page, Tabs } from "@/ui";
+import { TextField, Time, useUrlState } from "@/ui";
 import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { formatCount, plural } from "@/ui/format";
-import { Paged } from "@/ui/Paged";
 import { ProcessLink } from "@/ui/ProcessLink";
 import { TriggerAction, TriggerActions } from "./TriggerActions";
 import { describeSchedule, TRIGGER_STATES, upcoming } from "./triggers";
@@ -12,6 +12,8 @@ import { ListenerAddress } from "./webhook/DeployedWebhook";
 
 /** No event announces a change of a trigger's health, because the log does not record it. */
 const HEALTH_POLL_MS = 3_000;
+/** A longer list is polled less often, so that an open page costs the node the same. */
+const POLL_MS_PER_TRIGGER = 6;
 const TABS = [
   { id: "status", label: "Status", Table: StatusTable },
   { id: "schedules", label: "Upcoming schedules", Table: ScheduleTable },
@@ -20,17 +22,33 @@ const TABS = [
 export default function TriggersPage() {
   const [environment] = useUrlState("environment");
   const [tab, setTab] = useUrlState("tab", "status");
-  const query = usePages(
+  const [search, setSearch] = useUrlState("q");
+  const query = useRead(
     "/triggers",
-    { query: { environment, limit: 500 } },
-    { refetchInterval: HEALTH_POLL_MS },
+    { query: { environment } },
+    {
+      refetchInterval: ({ state }) =>
+        Math.max(HEALTH_POLL_MS, POLL_MS_PER_TRIGGER * (state.data?.items.length ?? 0)),
+    },
   );
   const tabs = TABS.map(({ id, label, Table }) => ({
     id,
     label,
     content: (
       <Card flush>
-        <Paged query={query}>{(triggers) => <Table triggers={triggers} />}</Paged>
+        <Loaded query={query}>
+          {({ items }) => {
+            const matches = items.filter(({ process }) =>
+              process.includes(search.trim().toLowerCase()),
+            );
+            if (matches.length || !items.length) return <Table triggers={matches} />;
+            return (
+              <EmptyState icon={SearchX} title="No trigger matches">
+                Change the search, or choose another environment.
+              </EmptyState>
+            );
+          }}
+        </Loaded>
       </Card>
     ),
   }));
@@ -38,8 +56,17 @@ export default function TriggersPage() {
     <Page
       title="Triggers"
       description="The schedules, listeners and watchers that start executions."
-      actions={<EnvironmentFilter />}
     >
+      <div className="filters">
+        <TextField
+          label="Search"
+          type="search"
+          placeholder="Process name"
+          value={search}
+          onChange={setSearch}
+        />
+        <EnvironmentFilter />
+      </div>
       <Tabs label="Triggers" tabs={tabs} value={tab} onChange={setTab} />
     </Page>
   );

@@ -1,5 +1,6 @@
 """Apply the permission `payload.read` to searches, responses and errors."""
 
+import asyncio
 from collections.abc import Collection, Iterable
 from functools import partial
 from typing import Final
@@ -55,6 +56,7 @@ _QUEUE_OPERATIONS: Final = (
     PURGE_QUEUE,
 )
 _SEARCHES: Final = (LIST_EXECUTIONS, LIST_DEAD_LETTERS, TRACE_RECORDS)
+_REDACTED_AT_ONCE: Final = 200
 _MAY_QUOTE_IN_ERRORS: Final = (REDRIVE_DEAD_LETTER, DRY_RUN, PUT_ROW)
 
 
@@ -118,7 +120,15 @@ class PayloadGuard:
             return {}
         declared = await self._declared_queues() if call.operation is LIST_QUEUES else ()
         may_read = partial(policy.allows, actor, READ_PAYLOADS)
-        return Redaction(may_read, declared).record(model, view)
+        redaction, items = Redaction(may_read, declared), view.get("items")
+        if not isinstance(items, list) or len(items) <= _REDACTED_AT_ONCE:
+            return redaction.record(model, view)
+        redacted = redaction.record(model, {**view, "items": []})
+        for start in range(0, len(items), _REDACTED_AT_ONCE):
+            part = {**view, "items": items[start : start + _REDACTED_AT_ONCE]}
+            redacted["items"] += redaction.record(model, part)["items"]
+            await asyncio.sleep(0)
+        return redacted
 
     async def filter_error(self, actor: Actor, call: ApiCall, error: MoleculeError) -> None:
         """Remove the message and the facts of an error that may quote stored data."""

@@ -140,7 +140,7 @@ _METADATA_PARAMETERS: Final = frozenset(
         *("part_of", "retry_of", "superseded", "include_superseded", "since", "until", "window"),
         *("sort", "limit", "cursor", "all", "show", "q", "effect", "reason", "cancel", "answers"),
         *("lever", "from", "version", "repeat", "plan", "action", "filter", "rate", "max"),
-        *("options", "answer", "id", "overwrite", "skip", "dismiss"),
+        *("options", "answer", "id", "overwrite", "skip", "dismiss", "search"),
         # An erasure needs no opt-in for its key, because its report does.
         *("key_name", "key_value", "executions", "include", "exclude"),
     }

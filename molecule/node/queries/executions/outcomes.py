@@ -14,6 +14,7 @@ from molecule.model.operations.executions import GET_ACTIVITY, LIST_FAILURES
 from molecule.model.runtime.bulk_actions import NONE
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.retries import RetryIndex
@@ -30,18 +31,35 @@ _WINDOWS: Final = {
 }
 """The number and the length of the buckets in each window."""
 _RECOUNT_MS: Final = 10 * _MINUTE_MS
-"""How long a tally is extended before it is rebuilt, which drops the purged executions."""
+"""How long a tally is extended before its buckets are checked for purged executions."""
 
-_Key = tuple[int, str, str, str]
+_Key = tuple[str, str, str]
+"""An environment, a process and an outcome."""
 
 
 @dataclass(slots=True)
 class _Tally:
     """The counts of one window, shared by all callers and extended with each read."""
 
-    started_at_ms: int
+    checked_at_ms: int
     last_row: int = 0
-    counts: Counter[_Key] = field(default_factory=Counter)
+    buckets: dict[int, Counter[_Key]] = field(default_factory=lambda: defaultdict(Counter))
+    by_process: Counter[_Key] = field(default_factory=Counter)
+    by_time: Counter[tuple[int, str]] = field(default_factory=Counter)
+    """Both are sums of `buckets`, which may have a count for every process in every bucket."""
+
+    async def add(self, rows: Iterable[OutcomeCount]) -> None:
+        keys: dict[_Key, _Key] = {}  # The buckets share their keys, to save memory.
+        async for start_ms, environment, process, state, count in in_slices(rows):
+            key = (environment, process, state.lower())
+            self.buckets[start_ms][keys.setdefault(key, key)] += count
+            self.by_process[key] += count
+            self.by_time[start_ms, key[2]] += count
+
+    def drop(self, start_ms: int) -> None:
+        self.by_process -= self.buckets.pop(start_ms)
+        for outcome in _no_outcomes():
+            del self.by_time[start_ms, outcome]
 
 
 class OutcomeQueries:
@@ -108,21 +126,39 @@ class OutcomeQueries:
         window = query.get("window", "24h")
         if window not in _WINDOWS:
             raise InvalidInput(f"window must be one of {', '.join(_WINDOWS)}", field="window")
+        # The first count may outlast its request. It continues, so that a retry finds it done.
+        return await asyncio.shield(self._summarize(window, query))
+
+    async def _summarize(self, window: str, query: Mapping[str, str]) -> View:
         bucket_count, bucket_ms = _WINDOWS[window]
         now_ms = max(self._now_ms(), self._state().time_ms)
         since_ms = (now_ms // bucket_ms - bucket_count + 1) * bucket_ms
         buckets = {since_ms + number * bucket_ms: _no_outcomes() for number in range(bucket_count)}
         processes: dict[tuple[str, str], dict[str, int]] = defaultdict(_no_outcomes)
-        counts = await self._count(window, since_ms=since_ms, now_ms=now_ms)
-        selected = {
-            (environment, process)
-            for environment, process in {key[1:3] for key in counts}
-            if query.get("environment", "") in ("", environment)
-            and query.get("process", "") in ("", process)
-            and visibility.includes(environment, process)
-        }
-        for (start_ms, environment, process, state), count in counts.items():
-            if start_ms in buckets and (environment, process) in selected:
+
+        def is_selected(environment: str, process: str) -> bool:
+            return (
+                query.get("environment", "") in ("", environment)
+                and query.get("process", "") in ("", process)
+                and visibility.includes(environment, process)
+            )
+
+        async with self._counting:
+            tally, buffered = await self._count(window, since_ms=since_ms, now_ms=now_ms)
+            selected = set()
+            async for key, count in in_slices(tally.by_process.items()):
+                if is_selected(*key[:2]):
+                    selected.add(key)
+                    processes[key[:2]][key[2]] += count
+            for start_ms, totals in buckets.items():
+                if len(selected) == len(tally.by_process):
+                    totals.update({name: tally.by_time[start_ms, name] for name in totals})
+                elif counts := tally.buckets.get(start_ms):
+                    for key in counts.keys() & selected:
+                        totals[key[2]] += counts[key]
+                    await asyncio.sleep(0)
+        for start_ms, environment, process, state, count in buffered:
+            if start_ms in buckets and is_selected(environment, process):
                 buckets[start_ms][state.lower()] += count
                 processes[environment, process][state.lower()] += count
         return {
@@ -137,22 +173,34 @@ class OutcomeQueries:
             **{name: sum(totals[name] for totals in buckets.values()) for name in _no_outcomes()},
         }
 
-    async def _count(self, window: str, *, since_ms: int, now_ms: int) -> Counter[_Key]:
-        async with self._counting:
-            tally = self._tallies.get(window)
-            if tally is None or now_ms - tally.started_at_ms > _RECOUNT_MS:
-                tally = self._tallies[window] = _Tally(now_ms)
-            new = await self._store.reports.outcomes(
-                since_ms=since_ms, bucket_ms=_WINDOWS[window][1], after_row=tally.last_row
-            )
-            tally.last_row = new.last_row
-            return _add(_add(tally.counts, new.stored).copy(), new.buffered)
-
-
-def _add(counts: Counter[_Key], rows: Iterable[OutcomeCount]) -> Counter[_Key]:
-    for row in rows:
-        counts[row[:4]] += row.executions
-    return counts
+    async def _count(
+        self, window: str, *, since_ms: int, now_ms: int
+    ) -> tuple[_Tally, list[OutcomeCount]]:
+        """Return the current tally of the stored executions, and the counts of buffered ones."""
+        reports, (bucket_count, bucket_ms) = self._store.reports, _WINDOWS[window]
+        tally = self._tallies.get(window)
+        if tally is None or await reports.last_row() < tally.last_row:
+            tally = _Tally(now_ms)
+        new = await reports.outcomes(
+            since_ms=since_ms, bucket_ms=bucket_ms, after_row=tally.last_row
+        )
+        self._tallies.pop(window, None)  # A failed read must not leave it partly updated.
+        await tally.add(new.stored)
+        tally.last_row = new.last_row
+        for start_ms in [start_ms for start_ms in tally.buckets if start_ms < since_ms]:
+            tally.drop(start_ms)
+        if now_ms - tally.checked_at_ms > _RECOUNT_MS:
+            tally.checked_at_ms = now_ms
+            for start_ms in range(since_ms, since_ms + bucket_count * bucket_ms, bucket_ms):
+                expected = tally.buckets[start_ms].total()
+                rows = await reports.recount(
+                    start_ms, bucket_ms, last_row=tally.last_row, expected=expected
+                )
+                if rows is not None:
+                    tally.drop(start_ms)
+                    await tally.add(rows)
+        self._tallies[window] = tally
+        return tally, new.buffered
 
 
 def _no_outcomes() -> dict[str, int]:

@@ -340,3 +340,19 @@ def test_stale_state_is_reported_with_its_age_and_causes_no_advice() -> None:
     assert only_finding(healthy).told == "this view is 40 s old, because it is cut off"
     subjects = {one.about for one in doctor.run_checks(healthy.snapshot(), WELL)}
     assert not subjects & {"leader", "executions", "trigger prod/orders"}
+
+
+def test_many_healthy_triggers_take_one_line(capsys: pytest.CaptureFixture[str]) -> None:
+    healthy = [doctor.Finding("ok", f"trigger prod/p{n}", "running") for n in range(2_000)]
+    failing = doctor.Finding("fault", "trigger prod/late", "failed")
+    doctor.report_findings([failing, *healthy], doctor.SHARED)
+    assert capsys.readouterr().out.splitlines() == [
+        "FAULT  trigger prod/late: failed",
+        "ok     triggers: 2,000 are running, listening or disabled",
+    ]
+
+
+def test_a_list_that_could_not_be_read_is_noted() -> None:
+    healthy = HealthyCluster()
+    del healthy.cluster["triggers"]
+    assert [one.about for one in doctor._unread_lists(healthy.snapshot())] == ["triggers"]

@@ -16,7 +16,7 @@ import { fieldsAt, findFile } from "../files";
 export function DeployedDialog(props: { workspace: Workspace; onClose: () => void }) {
   const { environment, process, files, sample_data: data } = props.workspace;
   const [, navigate] = useLocation();
-  const deployment = useAll("/processes").data?.find(
+  const deployment = useAll("/processes", { query: { process } }).data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
   );
   const definition = fieldsAt(files[findFile(files, "processes", process) ?? ""]);

@@ -62,10 +62,9 @@ interface Props {
 /** Show what deploying would change, and what the process would then send. */
 export function Plan({ workspace, plan, planned }: Props) {
   const problems = [...planned.missing, ...plan.warnings];
-  const isAppliedFromFiles = useAll("/processes").data?.some(
-    (each) =>
-      each.environment === plan.environment && each.source !== "console" && !each.deleted_at_ms,
-  );
+  const isAppliedFromFiles = useAll("/processes", {
+    query: { environment: plan.environment },
+  }).data?.some((each) => each.source !== "console" && !each.deleted_at_ms);
   return (
     <>
       <Facts

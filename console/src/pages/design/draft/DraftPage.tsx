@@ -51,7 +51,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const [request, setRequest] = useState<NewConnectionRequest>();
   const workspace = { ...state.content, environment: draft.environment, edit: autosave.edit };
   const { environment, process, files } = workspace;
-  const active = useAll("/processes").data?.find(
+  const active = useAll("/processes", { query: { process } }).data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
   );
   const isFromFiles = Boolean(active && active.source !== "console");

@@ -32,7 +32,7 @@ const HEALTH_POLL_MS = 5_000;
 export default function ProcessPage() {
   const { environment = "", name: process = "" } = useParams();
   const [execution, setExecution] = useUrlState("test-from");
-  const query = useAll("/processes", {}, { refetchInterval: HEALTH_POLL_MS });
+  const query = useAll("/processes", { query: { process } }, { refetchInterval: HEALTH_POLL_MS });
   const all = query.data?.filter((each) => each.process === process && !each.deleted_at_ms) ?? [];
   const deployment = all.find((each) => each.environment === environment);
   return (
@@ -67,7 +67,7 @@ export default function ProcessPage() {
 function Deployed({ deployment, others }: { deployment: Deployment; others: Deployment[] }) {
   const { environment, process, version, replicates } = deployment;
   const can = useCan();
-  const triggerName = useTriggerNames();
+  const triggerName = useTriggerNames(deployment.process);
   const mayRead = can({ permission: "version.read", environment, process });
   const sources = useRead(
     "/processes/{process}/versions/{version}",

@@ -21,16 +21,15 @@ export function ProcessState({ deployment }: { deployment: Deployment }) {
   return <Badge tone={trigger.tone}>Trigger {trigger.label.toLowerCase()}</Badge>;
 }
 
-/** Return a function that describes what starts a process. */
-export function useTriggerNames(): (deployment: Deployment) => string {
+/** Return a function that describes what starts a process, or `only` this one. */
+export function useTriggerNames(only?: string): (deployment: Deployment) => string {
   const enabled = useCan()({ permission: "trigger.list", anywhere: true });
-  const triggers = useAll("/triggers", {}, { enabled }).data;
+  const triggers = useAll("/triggers", { query: { process: only } }, { enabled }).data;
+  const byName = new Map(triggers?.map((each) => [`${each.environment}/${each.process}`, each]));
   return ({ environment, process, listener, has_trigger, replicates }) => {
     if (replicates) return "Table replication";
     if (listener || !has_trigger) return listener || "Manual";
-    const trigger = triggers?.find(
-      (each) => each.environment === environment && each.process === process,
-    );
+    const trigger = byName.get(`${environment}/${process}`);
     return describeSchedule(trigger?.schedule) || "Event";
   };
 }

@@ -34,7 +34,7 @@ function TriggerWebhook({ trigger, body }: { trigger: Trigger; body?: unknown })
 export function DeployedWebhook(props: { environment: string; process: string; body?: unknown }) {
   const { environment, process, body } = props;
   // The list, unlike the process's own trigger, also exists for a process without a trigger.
-  const query = useRead("/triggers", { query: { environment } });
+  const query = useRead("/triggers", { query: { environment, process } });
   const trigger = query.data?.items.find((each) => each.process === process);
   if (!trigger) return <ErrorNotice error={query.error} retry={query.refetch} />;
   return isServedHere(trigger) && <TriggerWebhook {...{ trigger, body }} />;
