@@ -82,7 +82,7 @@ async def execute(
     report.deaths_during_faults = monitor.deaths_during_faults
     report.payments_verified = company.systems.partner.verifications
     report.database_sessions_max = company.systems.database_sessions_max
-    report.gaps = [f"no result of a {kind}" for kind in processes.Kind if not checker.correct[kind]]
+    report.gaps = [f"no {kind} result" for kind in processes.Kind if not checker.correct[kind]]
     return report
 
 

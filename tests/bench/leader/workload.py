@@ -5,7 +5,9 @@ estimate the ceiling, even on a machine where the other processes keep it from r
 """
 
 import asyncio
+import contextlib
 import os
+from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -43,24 +45,32 @@ async def measure(figures: Figures, scale: Scale, folder: Path) -> None:
         leader = await site.leader()
         configs = [serve.load_config(site.local.node(n).config, dict(os.environ)) for n in labels]
         nodes = [SimulatedNode(config, leader) for config in configs]
-        async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(node.run()) for node in nodes]
-            async with asyncio.timeout(120):
-                for node in nodes:
-                    await node.has_lease.wait()
+        async with _running(nodes):
             await site.apply({"noop": _PROCESS})
             finished = await _measure_load(site, figures, scale)
-            await asyncio.sleep(
-                1
-            )  # A caller can receive a result before the node's commit returns.
+            # A caller can receive a result before the node's commit returns.
+            await asyncio.sleep(1)
             status = await site.status(site.nodes[leader])
-            for task in tasks:
-                task.cancel()
     counts = [len(node.completed) for node in nodes]
     if sum(counts) != finished or not all(counts):
         raise Disturbed(f"callers received {finished} results, but the nodes completed {counts}")
     if not all(node["up"] for node in status["nodes"]):
         raise Disturbed("a node lost its lease although no fault was injected")
+
+
+@contextlib.asynccontextmanager
+async def _running(nodes: list[SimulatedNode]) -> AsyncIterator[None]:
+    tasks = []
+    try:
+        async with asyncio.TaskGroup() as group:
+            for node in nodes:
+                tasks.append(group.create_task(node.run()))
+                await asyncio.wait_for(node.has_lease.wait(), 60)
+            yield
+            for task in tasks:
+                task.cancel()
+    except ExceptionGroup as errors:
+        raise Disturbed(f"a node or a caller failed, as after an election: {errors!r}") from errors
 
 
 async def _measure_load(site: BenchCluster, figures: Figures, scale: Scale) -> int:
