@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from tests.bench.bench_cluster import Disturbed
 from tests.company.cluster import Company
 from tests.company.processes import ENVIRONMENTS, Kind
 from tests.company.traffic import Traffic
@@ -98,7 +99,12 @@ class Faults:
         chosen = [self.rng.choice(self.company.of_kind(kind)) for kind in kinds]
         changed = [replace(process, revision=process.revision + 1) for process in chosen]
         started_s = time.monotonic()
-        await self.company.deploy(changed)
+        try:
+            await self.company.deploy(changed)
+        except Disturbed as error:
+            # The rest of the run can still show whether work is lost.
+            self.company.checker.add_violation(f"deployment failed: {error}")
+            return "either version of the changed processes may be active"
         seconds = time.monotonic() - started_s
         await self.traffic.send_to_each(changed)
         return f"{len(changed)} changed processes were deployed in {seconds:.1f} s"
