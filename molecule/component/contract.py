@@ -522,6 +522,8 @@ class Cache(Protocol):
 class Connector(Protocol):
     """The client for one connection in one worker. It is opened once and used concurrently.
 
+    Each process has its own client, unless the spec declares `is_shared`. An idle client is closed.
+
     It is constructed as `Connector(settings, credential)`. `settings` is the connection's `Config`,
     and `credential` is a function that resolves a secret reference (`env:NAME` or `file:PATH`).
     """

@@ -436,5 +436,5 @@ class ConnectorSpec:
     """
     server: "Callable[[Config], str] | None" = None
     """A function that returns the address of a server that accepts few sessions in total. All
-    connections with that address and the default `pool` then share `server_sessions_max`.
+    connections with that address then share `server_sessions_max`. An empty string opts out.
     """

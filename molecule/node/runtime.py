@@ -45,6 +45,7 @@ from molecule.node.monitoring.monitors import Monitors
 from molecule.node.monitoring.readiness import readiness_report
 from molecule.node.monitoring.token_expiry import TokenExpiryMonitor
 from molecule.node.network.probe_messages import with_probe_switch
+from molecule.node.queries.connection_sessions import SessionsClient
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -468,6 +469,9 @@ class Runtime:
                 catch_up=self._catch_up,
                 until_applied=self._driver.until_applied,
                 volatile=self._volatile,
+                connection_sessions=SessionsClient(
+                    config.id, self._leader.sessions, self._clients.sessions
+                ),
                 triggers=TriggerHealthClient(
                     me=config.id, read_local=self._leader.triggers, ask=self._clients.triggers
                 ),

@@ -116,6 +116,7 @@ class WorkerHost:
             cpu_us=time.process_time_ns() // 1_000,
             requests=len(self._requests),
             triggers=self._triggers.take_statuses(),
+            sessions=self._services.packages.clients.pools.report(),
             suspected_connections=self._services.connections.suspected(),
         )
         self._stream.send(w.FromWorker(status=status))
@@ -156,6 +157,7 @@ class WorkerHost:
                 self._services.lease.renew(order.lease.until_boottime_us)
                 self._services.clock.update(order.lease.cluster_time_ms)
                 self._services.connections.update(order.lease)
+                self._services.packages.clients.pools.update(order.lease.sessions)
                 self._services.overrides.clear()
                 overrides = {entry.connection: entry.held for entry in order.lease.steered}
                 self._services.overrides.update(overrides)

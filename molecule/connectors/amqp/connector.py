@@ -17,6 +17,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.amqp.consumer_connections import ConsumerConnections
 from molecule.connectors.support import brokers
 from molecule.connectors.support.broker_failover import FAILOVER_SERVERS, BrokerAddresses
 from molecule.connectors.support.liveness import LivenessCheck
@@ -80,6 +81,7 @@ class Amqp:
         self._connecting = asyncio.Lock()
         self._connection: AbstractConnection | None = None
         self._idle: list[AbstractChannel] = []
+        self.consumers = ConsumerConnections(lambda: self.connect("consumes"))
         self._liveness = LivenessCheck()
 
     async def open(self) -> None:

@@ -151,11 +151,9 @@ class AmqpMessages:
 
     @asynccontextmanager
     async def _consuming(self, client: Amqp) -> AsyncIterator["_Consumer"]:
-        connection = await client.connect(f"takes from {self._queue}")
-        async with connection:
+        async with client.consumers.channel() as (connection, channel):
             if self._queue_arguments is not None:
                 await _create_if_missing(connection, self._queue, self._queue_arguments)
-            channel = connection.channel(publisher_confirms=False)
             await channel.initialize()
             await channel.set_qos(prefetch_count=self._prefetch)
             queue = await channel.declare_queue(self._queue, passive=True)

@@ -32,6 +32,7 @@ from molecule.connectors.kafka.producer import (
 from molecule.connectors.kafka.registry import settings as registry_settings
 from molecule.connectors.kafka.registry.client import RegistryClient
 from molecule.connectors.support import brokers
+from molecule.connectors.support.pools.logins import BROKER_TURN_S, paced_login
 from molecule.connectors.support.target_errors import (
     broken,
     missing_library,
@@ -237,7 +238,10 @@ class Kafka:
             **self._options,
         )
         try:
-            async with asyncio.timeout(_READ_TIMEOUT_S):
+            async with (
+                paced_login(self._servers[0].shown, turn_s=BROKER_TURN_S),
+                asyncio.timeout(_READ_TIMEOUT_S),
+            ):
                 await self._connect_with_cause(consumer.start, self._options)
             consumer.assign(assignment)
             yield consumer

@@ -5,7 +5,8 @@ content, so an email goes to all recipients or none. Any failure before `DATA` i
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -21,6 +22,8 @@ from molecule.connectors.mail.imap import Mailbox, MailServer
 from molecule.connectors.support import brokers, target_errors, tls
 from molecule.connectors.support.brokers import Address
 from molecule.connectors.support.outbound_guard import guard_of
+from molecule.connectors.support.pools.sessions import SessionPool
+from molecule.connectors.support.pools.slots import SlotPool
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -106,6 +109,12 @@ class Mail:
         self._ca = settings.optional_text("ca")
         self._tokens: TokenCache | None = None
         self._credential = credential
+        # A poll may wait for its own executions, so it must not hold a slot that they need.
+        self._mailboxes: SessionPool[Mailbox] = SessionPool(
+            SlotPool(settings.integer("pool")), Mailbox.close
+        )
+        self._first_poller: str | None = None
+        self._has_several_pollers = False
         self._slots = asyncio.Semaphore(settings.integer("pool"))
 
     async def open(self) -> None:
@@ -119,7 +128,8 @@ class Mail:
             self._tokens = await TokenCache.open_for_sasl(self._oauth2, self._credential, self._ca)
 
     async def close(self) -> None:
-        """Do nothing, because each call closes its own connection."""
+        """Close the idle sessions of triggers. Each call closes its own."""
+        await self._mailboxes.close()
 
     async def test(self) -> str:
         """Check that the login succeeds on each configured server."""
@@ -156,6 +166,20 @@ class Mail:
                 error_code="no_imap",
             )
         return Mailbox(self._imap, self._password(), self._tokens)
+
+    @asynccontextmanager
+    async def mailbox_for_poll(self) -> AsyncIterator[Mailbox]:
+        """Borrow a session for a trigger. It stays open only if other triggers can use it."""
+        async with self._mailboxes.slots.slot():
+            pooled, is_reusable = await self._mailboxes.borrow(), False
+            self._first_poller = self._first_poller or pooled.process
+            self._has_several_pollers |= pooled.process != self._first_poller
+            try:
+                pooled.session = pooled.session or await self.mailbox().open()
+                yield pooled.session
+                is_reusable = self._has_several_pollers
+            finally:
+                self._mailboxes.give_back(pooled, is_reusable=is_reusable)
 
     async def send(self, envelope: Envelope, content: bytes, call: CallContext) -> str:
         """Send an email to all recipients and return the server's reply. Raises `StepError`."""

@@ -61,13 +61,17 @@ class Mailbox:
         self._lock = threading.Lock()
 
     async def __aenter__(self) -> Self:
+        return await self.open()
+
+    async def open(self) -> Self:
+        """Log in."""
         try:
             if self._tokens is None:
                 await _run_in_thread(self._open)
             else:
                 await self._tokens.log_in(lambda token: _run_in_thread(lambda: self._open(token)))
         except BaseException:
-            self._close()
+            self.close()
             raise
         return self
 
@@ -77,7 +81,7 @@ class Mailbox:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        self._close()
+        self.close()
 
     def _open(self, token: str = "") -> None:
         client = self._login(token)
@@ -88,7 +92,8 @@ class Mailbox:
             else:
                 self._client = client
 
-    def _close(self) -> None:
+    def close(self) -> None:
+        """Disconnect."""
         with self._lock:
             self._is_closed = True
             client, self._client = self._client, None

@@ -91,10 +91,10 @@ class MailTrigger:
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Poll, submit and mark or move emails until cancelled, reconnecting for each poll."""
+        """Poll, submit and mark or move emails until cancelled."""
         client: Mail = context.client
         while True:
-            async with client.mailbox() as mailbox:
+            async with client.mailbox_for_poll() as mailbox:
                 id_prefix = f"{self._folder}/{await mailbox.select(self._folder)}"
                 taken: Sequence[int] = ()
                 while uids := await mailbox.search("ALL" if self._move_to else "UNSEEN"):

@@ -16,6 +16,7 @@ from molecule.connectors.support import tls
 from molecule.connectors.support.brokers import pool, read_address
 from molecule.connectors.support.listening import SENDERS, ListenPort
 from molecule.connectors.support.outbound_guard import guard_of
+from molecule.connectors.support.pools.settings import SESSIONS_MAX
 from molecule.connectors.support.target_errors import broken, no_answer, refused
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.errors import InvalidConfig
@@ -50,6 +51,7 @@ _PORTS: Final = {"mllp": 2575, "mllps": 2575}
             "certificate": Field.credential(
                 "Certificate and private key in one PEM string. `listen` with TLS requires it."
             ),
+            "sessions_max": SESSIONS_MAX,
             "pool": pool(4),
             "message_bytes_max": Field.integer(
                 "Maximum size of a received message or acknowledgement in bytes.",

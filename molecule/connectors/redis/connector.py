@@ -10,7 +10,7 @@ the same unresponsive or demoted server.
 import asyncio
 import contextlib
 import re
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -53,16 +53,29 @@ _DEFINITE: Final = frozenset(
     }
 )  # fmt: skip
 """The error prefixes of commands that were rejected but may succeed later."""
+_DEDICATED_READERS_MAX: Final = 4
 _DEMOTED: Final = frozenset({"READONLY", "MASTERDOWN"})
 """The error prefixes which show that the server is a replica."""
 
 
 class Reader(Protocol):
-    """A function that sends a command on a dedicated connection."""
+    """A function that sends the commands of a trigger."""
 
     async def __call__(self, *command: str | bytes | int, within_s: float = _READ_TIMEOUT_S) -> Any:
         """Send a command and return its reply within `within_s` seconds."""
         ...
+
+
+class PooledReader:
+    """A `Reader` that borrows a connection for each command, so no command may block."""
+
+    def __init__(self, exchange: Callable[[Sequence[str | bytes | int]], Awaitable[Any]]) -> None:
+        self._exchange = exchange
+
+    async def __call__(self, *command: str | bytes | int, within_s: float = _READ_TIMEOUT_S) -> Any:
+        """Send a command and return its reply within `within_s` seconds."""
+        async with asyncio.timeout(within_s):
+            return await self._exchange(command)
 
 
 @connector(
@@ -108,6 +121,7 @@ class Redis:
             brokers.read_servers(settings, "sentinels") if settings.texts("sentinels") else ()
         )
         self._pool: BlockingConnectionPool | None = None
+        self._dedicated_readers = 0
         self._used: set[Connection] = set()
         self._stale: set[Connection] = set()
         """The pooled connections that must reconnect before their next command."""
@@ -196,13 +210,20 @@ class Redis:
 
     @asynccontextmanager
     async def open_reader(self) -> AsyncIterator[Reader]:
-        """Provide a `Reader` on a dedicated connection outside the pool, for blocking reads.
+        """Provide a `Reader` on its own connection, or a `PooledReader` if several have one.
 
         Redis errors raised in the block become `StepError`s.
         """
         if self._pool is None:
             raise not_open()
+        if self._dedicated_readers >= _DEDICATED_READERS_MAX:
+            try:
+                yield PooledReader(partial(self._exchange, before_send=lambda *_: None))
+            except Exception as error:
+                raise _classify_error(error, sent=None) from error
+            return
         connection = self._pool.make_connection()  # type: ignore[no-untyped-call]
+        self._dedicated_readers += 1
 
         async def ask(*command: str | bytes | int, within_s: float = _READ_TIMEOUT_S) -> Any:
             async with asyncio.timeout(within_s):
@@ -216,6 +237,7 @@ class Redis:
         except Exception as error:
             raise _classify_error(error, sent=None) from error
         finally:
+            self._dedicated_readers -= 1
             await connection.disconnect(nowait=True)
 
     async def _exchange(

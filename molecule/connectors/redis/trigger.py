@@ -17,7 +17,7 @@ from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.redis.connector import Reader, Redis
+from molecule.connectors.redis.connector import PooledReader, Reader, Redis
 from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
@@ -35,6 +35,7 @@ from molecule.triggers.streams import FROM, GROUP, group_of
 _CONSUMER: Final = "molecule"
 _BATCH_SIZE: Final = 100
 _WAIT_S: Final = 2
+_POLL_S: Final = 0.5
 _RESPONSE_TIMEOUT_S: Final = 12.0
 """Timeout of a read, which itself may block for `_WAIT_S`."""
 _QUICK_S: Final = 4.0
@@ -106,7 +107,7 @@ class RedisStream:
             await self._take_pending(context, command, group)
             is_counted = await self._check_group(context, command, group, is_counted=False)
             while True:
-                entries = await self._read(command, group, ">")
+                entries = await self._read_new(command, group)
                 if entries and await self._has_pending_before(command, group, entries[0][0]):
                     await self._take_pending(context, command, group)
                     entries = ()
@@ -124,13 +125,24 @@ class RedisStream:
             if "BUSYGROUP" not in str(error):
                 raise
 
+    async def _read_new(self, command: Reader, group: str) -> Sequence[_Entry]:
+        """Wait up to `_WAIT_S` for new entries."""
+        if not isinstance(command, PooledReader):
+            return await self._read(command, group, ">")
+        for _ in range(round(_WAIT_S / _POLL_S)):
+            if entries := await self._read(command, group, ">"):
+                return entries
+            await asyncio.sleep(_POLL_S)
+        return ()
+
     async def _read(self, command: Reader, group: str, after_id: str) -> Sequence[_Entry]:
         """Read new entries if `after_id` is `>`, and otherwise the group's pending entries."""
         started_s = _now_s()
+        block = () if isinstance(command, PooledReader) else ("BLOCK", _WAIT_S * 1000)
         try:
             response = await command(
                 *("XREADGROUP", "GROUP", group, _CONSUMER, "COUNT", self._batch_size),
-                *("BLOCK", _WAIT_S * 1000, "STREAMS", self._stream, after_id),
+                *(*block, "STREAMS", self._stream, after_id),
                 within_s=_RESPONSE_TIMEOUT_S,
             )
         except TimeoutError:

@@ -28,6 +28,7 @@ from molecule.connectors.file.leftovers import SweepSchedule
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.support.pools.logins import paced_login
 from molecule.connectors.support.pools.sessions import SessionPool
+from molecule.connectors.support.pools.settings import SESSIONS_MAX
 from molecule.connectors.support.pools.slots import SlotPool
 from molecule.connectors.support.target_errors import no_answer, refused
 from molecule.connectors.support.unreachable import unreachable
@@ -55,6 +56,7 @@ FIELDS: Final[Mapping[str, Field]] = {
         minimum=1,
         maximum=_COPY_BYTES_MAX,
     ),
+    "sessions_max": SESSIONS_MAX,
     "pool": Field.integer(
         "Maximum concurrent logins per worker.", default=4, minimum=1, maximum=_LOGINS_MAX
     ),
@@ -210,6 +212,7 @@ class RemoteFiles(ABC):
         self.user = settings.text("user")
         self.address = f"{self.host}:{self.port}"
         self.sweeps = SweepSchedule()
+        self._rejection: StepError | None = None
         self._logins: SessionPool[Login] = SessionPool(
             SlotPool(settings.integer("pool")), lambda login: login.session.close()
         )
@@ -245,13 +248,16 @@ class RemoteFiles(ABC):
     @asynccontextmanager
     async def login(self) -> AsyncIterator[Login]:
         """Borrow a session for exclusive use. Raises the same errors as `log_in`."""
+        known_rejection = self._rejection
         async with self._logins.slots.slot():
             pooled, is_reusable = await self._logins.borrow(), False
             try:
                 if pooled.session is not None and not pooled.session.session.is_open:
                     pooled.session.session.close()
                     pooled.session = None
-                login = pooled.session = pooled.session or await self._log_in_with_timeout()
+                login = pooled.session = pooled.session or await self._log_in_in_turn(
+                    known_rejection
+                )
                 login.folders.clear()
                 yield login
                 is_reusable = True
@@ -280,9 +286,17 @@ class RemoteFiles(ABC):
         except OSError as error:
             raise _classify_error(error, name, is_sent=fence.has_passed) from None
 
-    async def _log_in_with_timeout(self) -> Login:
+    async def _log_in_in_turn(self, known_rejection: StepError | None) -> Login:
         async with paced_login(self.address), asyncio.timeout(_LOGIN_TIMEOUT_S):
-            return await self._log_in_and_find_root()
+            # The callers that waited during a rejection must not lock the account by trying too.
+            if self._rejection is not None and self._rejection is not known_rejection:
+                raise self._rejection.with_traceback(None)
+            try:
+                return await self._log_in_and_find_root()
+            except StepError as error:
+                if error.is_login_rejected:
+                    self._rejection = error
+                raise
 
     async def _log_in_and_find_root(self) -> Login:
         session = await self.log_in()

@@ -38,6 +38,10 @@ if TYPE_CHECKING:
                 "Address of the account, if it is not `https://ACCOUNT.snowflakecomputing.com`.",
                 required=False,
             ),
+            "pool": sdk.Field.integer(
+                "Maximum sessions per worker.", default=8, minimum=1, maximum=100
+            ),
+            "sessions_max": drivers.SESSIONS_MAX,
             **drivers.ROUTE_FIELDS,
             "ca": Field.text(
                 "Path of a PEM file with CAs to trust instead of the public ones.", required=False

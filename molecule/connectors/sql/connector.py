@@ -41,6 +41,7 @@ from molecule.connectors.sql.prepared.recent_calls import RecentCalls
 from molecule.connectors.sql.prepared.session import PreparedCall, Session
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import guard_of
+from molecule.connectors.support.pools.settings import SESSIONS_MAX
 from molecule.connectors.support.pools.slots import SlotPool
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model import error_text
@@ -71,6 +72,7 @@ _EXPERIMENTAL: Final = (
 _READ_ONLY: Final = "; the server is read-only, so every write will fail"
 _OWN_TABLE: Final = re.compile(r"\bmolecule_(?:effects|answers|locks)\b")
 _WRITER: Final = re.compile(r"[A-Za-z0-9._-]{1,63}")
+_POOL_DEFAULT: Final = 4
 _POOL_MAX: Final = 100
 _HASH_KEY_LENGTH_MIN: Final = 16
 _TEST_TIMEOUT_S: Final = 10
@@ -103,7 +105,9 @@ def _cautions(settings: Config) -> tuple[str, ...]:
 
 
 def _server(settings: Config) -> str:
-    """Return the host and port, which is empty for SQLite."""
+    """Return the host and port. SQLite has none, and a larger `pool` is its own limit."""
+    if settings.integer("pool") > _POOL_DEFAULT:
+        return ""
     return urlsplit(settings.text("url")).netloc.rpartition("@")[2].lower()
 
 
@@ -157,8 +161,12 @@ def _server(settings: Config) -> str:
                 default="molecule",
             ),
             "pool": Field.integer(
-                "Maximum database connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
+                "Maximum database connections per worker.",
+                default=_POOL_DEFAULT,
+                minimum=1,
+                maximum=_POOL_MAX,
             ),
+            "sessions_max": SESSIONS_MAX,
             "busy_timeout": Field.duration("How long to wait for a database lock.", default="5s"),
             "rows_max": replace(
                 Field.integer(

@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support.brokers import Address, read_address, read_servers
+from molecule.connectors.support.pools.logins import BROKER_TURN_S, paced_login
 from molecule.connectors.support.target_errors import refused
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -48,7 +49,8 @@ class BrokerAddresses:
         problems = []
         for address, following in zip(order, [*order[1:], order[0]], strict=True):
             try:
-                connection = await open_at(address)
+                async with paced_login(address.shown, turn_s=BROKER_TURN_S):
+                    connection = await open_at(address)
             except BaseException as error:
                 # Also on a cancellation: a silent address may use up the caller's whole timeout.
                 self.current = following

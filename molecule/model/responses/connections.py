@@ -50,11 +50,34 @@ class ConnectionOverrideShape(TypedDict):
     reason: Note[str]
 
 
+class ProcessSessionsShape(TypedDict):
+    """The calls of one process that use or wait for a session."""
+
+    process: Metadata[str]
+    in_use: Metadata[int]
+    waiting: Metadata[int]
+    nodes: Metadata[list[str]]
+
+
+class SessionsShape(TypedDict):
+    """The pooled sessions of a connection on all nodes, as of the latest heartbeats.
+
+    `limit` is the connection's `sessions_max`, while it has sessions or calls. Each worker lists
+    the 20 processes with the most calls.
+    """
+
+    open: Metadata[int]
+    in_use: Metadata[int]
+    waiting: Metadata[int]
+    limit: Metadata[int | None]
+    processes: list[ProcessSessionsShape]
+
+
 class ConnectionShape(TypedDict):
     """The status of a connection in an environment.
 
     `breaker_state` is `closed`, `open`, `half_open` or `none`. `levers` lists the active operator
-    overrides.
+    overrides. Lists omit `sessions`, which is null if the leader cannot be reached.
     """
 
     environment: Metadata[str]
@@ -71,6 +94,7 @@ class ConnectionShape(TypedDict):
     waited_ms: Metadata[int]
     unreachable_from: NotRequired[Metadata[list[str]]]
     unreachable_errors: NotRequired[SiteOnly[str]]
+    sessions: NotRequired[SessionsShape | None]
     waiting_next: NotRequired[Metadata[list[str]]]
 
 

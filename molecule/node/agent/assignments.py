@@ -77,6 +77,7 @@ def lease_message(until_us: int, cluster_time_ms: int, reply: p.HeartbeatReply) 
         cluster_time_ms=cluster_time_ms,
         steered=reply.steered,
         routes=reply.routes if reply.HasField("routes") else None,
+        sessions=reply.sessions if reply.HasField("sessions") else None,
         log_levels=reply.log_levels,
         outbound=reply.outbound,
         is_encrypted_at_rest=reply.is_encrypted_at_rest,

@@ -87,6 +87,7 @@ class AgentCore:
             triggers_since=self.triggers.changes.confirmed,
             wall_clock_ms=wall_clock_ms,
             worker_start_error=self.pool.start_error or self.pool.starvation(now_us=now_us),
+            sessions=[slot.sessions for slot in self.pool if slot.sessions is not None],
             suspected_connections=sorted({name for slot in self.pool for name in slot.suspected}),
         )
 
@@ -285,6 +286,7 @@ class AgentCore:
         if status.complete:
             slot.requests, slot.has_stale_work = status.requests, False
             slot.record_cpu(status.cpu_us, now_us=now_us)
+            slot.sessions = status.sessions if status.sessions.ByteSize() else None
             slot.suspected = tuple(status.suspected_connections)
             self.triggers.record_health(worker, status.triggers, time_ms=self.cluster_time_ms)
             self._reconcile(slot, status, out, now_us=now_us)

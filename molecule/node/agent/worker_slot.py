@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.model.runtime.workloads import Workload
+from molecule.wire.v1 import worker_pb2 as w
 
 _CPU_WINDOW_US: Final = 1_000_000
 _BUSY_SHARE: Final = 0.75
@@ -39,6 +40,7 @@ class WorkerSlot:
     """The time at which each execution was given to the worker, by the agent's clock."""
     reported: set[Assignment] = field(default_factory=set)
     """The assignments that the worker has reported as running."""
+    sessions: w.SessionReport | None = None
     suspected: tuple[str, ...] = ()
     """The connections that the worker currently fails to reach."""
     workload: Workload = Workload.INTERACTIVE

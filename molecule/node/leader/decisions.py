@@ -32,6 +32,7 @@ from molecule.scheduler.connection_health import ConnectionHealth
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.planner import PlannedCommand
 from molecule.scheduler.reachability import Reachability
+from molecule.scheduler.session_shares import SessionShares
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -103,6 +104,9 @@ class LeaderCore:
             self._headroom, clock_offset_ms_max=(limits or Limits()).clock_offset_ms_max
         )
         self.connections = ConnectionHealth(is_enabled=reroutes)
+        self.sessions = SessionShares(
+            epoch, server_sessions_max=(limits or Limits()).server_sessions_max
+        )
         self.liveness = Liveness()
         self.reachability = Reachability(timing)
         self._lease_ms = timing.lease_ms
@@ -171,13 +175,15 @@ class LeaderCore:
         receives_replies = is_current and self._receives_replies(node, heartbeat, at_us=at_us)
         is_renewed = receives_replies and self._declared_lost.get(node) != incarnation
         self.disks[node] = disk_report(heartbeat)
-        routes = None
+        routes = sessions = None
         if record is not None and is_current:
             disk = self.disks[node] if record.voter and not record.standby else None
             report = node_health.Report(heartbeat.worker_start_error, disk, clock_offset_ms)
             self.health.record(record, report, now_ms=at_us // 1000)
             for connection in heartbeat.suspected_connections:
                 self.connections.record_suspicion(record, connection, now_ms=at_us // 1000)
+            up = {each.id for each in state.nodes.values() if each.is_up}
+            sessions = self.sessions.grant(node, heartbeat.sessions, up, now_ms=at_us // 1000)
             routes = self.connections.routes(state, record, now_ms=at_us // 1000)
         admission = self.admission(state)
         reply = p.HeartbeatReply(
@@ -200,6 +206,7 @@ class LeaderCore:
             is_encrypted_at_rest=bool(state.access.kinds.get(RECORD_KIND)),
             unhealthy=record.health_detail if record is not None and is_current else "",
             routes=routes,
+            sessions=sessions,
             log_levels=[
                 w.LogLevel(process=entry.process, level=entry.level)
                 for entry in log_level_commands.active_levels(state, time_ms=cluster_time_ms)

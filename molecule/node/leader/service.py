@@ -257,6 +257,12 @@ class LeaderService:
             raise NoLeader(f"node {self._node} is not the leader")
         return trigger_health.health_reply(self._core.triggers)
 
+    def sessions(self, connection: str) -> p.SessionsReply:
+        """Return the reported sessions of a connection. Raises `NoLeader` on a follower."""
+        if self._core is None:
+            raise NoLeader(f"node {self._node} is not the leader")
+        return self._core.sessions.usage(connection)
+
     async def check_duplicate(self, node: str, location: str) -> bool:
         """Return whether `node`, which is about to start at `location`, is already running."""
 

@@ -12,6 +12,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import version_origin
+from molecule.node.queries.connection_sessions import SessionsClient
 from molecule.node.queries.list_pages import page_bounds
 
 
@@ -23,9 +24,11 @@ class DeploymentQueries:
         *,
         state: Callable[[], ClusterState],
         triggers: TriggerHealthClient,
+        sessions: SessionsClient | None = None,
         confirmed_leader: Callable[[], str | None],
     ) -> None:
         self._state = state
+        self._sessions = sessions
         self._triggers = triggers
         self._confirmed_leader = confirmed_leader
 
@@ -114,7 +117,10 @@ class DeploymentQueries:
         connection_state = state.connections.get((environment, connection))
         if connection_state is None:
             raise NotFound(f"no process deployed in {environment} uses the connection {connection}")
-        return connection_views.connection_view(state, connection_state)
+        view = connection_views.connection_view(state, connection_state)
+        if self._sessions is None or connection.startswith("guard:"):
+            return view
+        return {**view, "sessions": await self._sessions.view(name, self._confirmed_leader())}
 
     @handles_read(LIST_CREDENTIALS)
     async def _credentials(self, _name: str, query: Mapping[str, str]) -> View:

@@ -24,6 +24,7 @@ from molecule.node.queries.alerts import AlertQueries
 from molecule.node.queries.approvals import ApprovalQueries
 from molecule.node.queries.change_feed import TopicQueries
 from molecule.node.queries.cluster_status import ClusterQueries
+from molecule.node.queries.connection_sessions import SessionsClient
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
@@ -65,6 +66,7 @@ class QueryRouter:
         leader: Callable[[], str | None],
         members: Callable[[], View],
         triggers: TriggerHealthClient,
+        sessions: SessionsClient | None = None,
         age_s: Callable[[], float | None] = lambda: 0.0,
         extra_owners: Iterable[object] = (),
         slow_start: SlowStart | None = None,
@@ -77,7 +79,10 @@ class QueryRouter:
         self.locator = ResourceLocator(state, store, DeclaredQueues(state, packages.read))
         self.executions = ExecutionQueries(state=state, store=store, page_size_max=page_size_max)
         deployments = DeploymentQueries(
-            state=state, triggers=triggers, confirmed_leader=self._confirmed_leader
+            state=state,
+            triggers=triggers,
+            sessions=sessions,
+            confirmed_leader=self._confirmed_leader,
         )
         next_steps = NextSteps(state=state, store=store, payloads=payloads, sources=sources)
         explanations = ExplanationQueries(

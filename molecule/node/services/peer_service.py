@@ -233,6 +233,13 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         await self._access.require_member(self._caller(), "list triggers")
         return self._leader.triggers()
 
+    async def Sessions(  # noqa: N802
+        self, request: p.SessionsRequest, _context: Any
+    ) -> p.SessionsReply:
+        """Return the sessions of a connection, as the nodes reported them to this leader."""
+        await self._access.require_member(self._caller(), "list sessions")
+        return self._leader.sessions(request.connection)
+
     async def Tests(self, request: w.TestConnection, _context: Any) -> p.TestReply:  # noqa: N802
         """Test a connection from every node that is in contact with this leader."""
         self._membership.check_api_sender(self._caller())
@@ -426,6 +433,15 @@ class PeerClients:
         with errors.translate_errors():
             reply: p.TriggersReply = await self._stub(node).Triggers(
                 p.TriggersRequest(), timeout=within_s
+            )
+        return reply
+
+    async def sessions(self, node: str, connection: str) -> p.SessionsReply:
+        """Return the sessions of the connection ENVIRONMENT/NAME from the leader `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.SessionsReply = await self._stub(node).Sessions(
+                p.SessionsRequest(connection=connection), timeout=within_s
             )
         return reply
 

@@ -67,6 +67,7 @@ from molecule.node.membership.manager import MembershipManager
 from molecule.node.monitoring.diagnostics import LocalNodeQueries
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.queries.connection_sessions import SessionsClient
 from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.router import QueryRouter
 from molecule.node.queries.source_files import SourceQueries
@@ -143,6 +144,7 @@ class GatewayDependencies:
     until_applied: Callable[[int], Awaitable[None]]
     volatile: VolatileComponents
     triggers: TriggerHealthClient
+    connection_sessions: SessionsClient
     test: ClusterConnectionTest
     network: NetworkComponents
     records: RecordStore
@@ -463,6 +465,7 @@ def _build_queries(
         payloads=deps.payloads,
         leader=deps.leader,
         triggers=deps.triggers,
+        sessions=deps.connection_sessions,
         age_s=deps.freshness.current_age_s,
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,

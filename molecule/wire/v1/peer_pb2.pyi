@@ -103,6 +103,67 @@ class TriggersReply(_message.Message):
 Global___TriggersReply: _TypeAlias = TriggersReply  # noqa: Y015
 
 @_typing.final
+class SessionsRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    CONNECTION_FIELD_NUMBER: _builtins.int
+    connection: _builtins.str
+    """ENVIRONMENT/NAME"""
+    def __init__(
+        self,
+        *,
+        connection: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SessionsRequest: _TypeAlias = SessionsRequest  # noqa: Y015
+
+@_typing.final
+class SessionsReply(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Pool(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        NODE_FIELD_NUMBER: _builtins.int
+        USE_FIELD_NUMBER: _builtins.int
+        node: _builtins.str
+        @_builtins.property
+        def use(self) -> _worker_pb2.PoolUse: ...
+        def __init__(
+            self,
+            *,
+            node: _builtins.str = ...,
+            use: _worker_pb2.PoolUse | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["use", b"use"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["node", b"node", "use", b"use"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    POOLS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def pools(self) -> _containers.RepeatedCompositeFieldContainer[Global___SessionsReply.Pool]: ...
+    def __init__(
+        self,
+        *,
+        pools: _abc.Iterable[Global___SessionsReply.Pool] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["pools", b"pools"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SessionsReply: _TypeAlias = SessionsReply  # noqa: Y015
+
+@_typing.final
 class CommandGroup(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -649,6 +710,7 @@ class Heartbeat(_message.Message):
     LINKS_LOST_MS_FIELD_NUMBER: _builtins.int
     WORKER_START_ERROR_FIELD_NUMBER: _builtins.int
     SUSPECTED_CONNECTIONS_FIELD_NUMBER: _builtins.int
+    SESSIONS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     life: _builtins.str
     incarnation: _builtins.int
@@ -687,6 +749,8 @@ class Heartbeat(_message.Message):
     def suspected_connections(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """ENVIRONMENT/NAME of those that seem unreachable."""
 
+    @_builtins.property
+    def sessions(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.SessionReport]: ...
     def __init__(
         self,
         *,
@@ -705,10 +769,11 @@ class Heartbeat(_message.Message):
         links_lost_ms: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
         worker_start_error: _builtins.str = ...,
         suspected_connections: _abc.Iterable[_builtins.str] | None = ...,
+        sessions: _abc.Iterable[_worker_pb2.SessionReport] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "measured", b"measured"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "slots_free", b"slots_free", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "triggers_since", b"triggers_since", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "sessions", b"sessions", "slots_free", b"slots_free", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "triggers_since", b"triggers_since", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__heard: _TypeAlias = _typing.Literal["heard"]  # noqa: Y015
     _WhichOneofArgType__heard: _TypeAlias = _typing.Literal["_heard", b"_heard"]  # noqa: Y015
@@ -806,6 +871,7 @@ class HeartbeatReply(_message.Message):
     IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     KNOWS_TRIGGERS_FIELD_NUMBER: _builtins.int
     UNHEALTHY_FIELD_NUMBER: _builtins.int
+    SESSIONS_FIELD_NUMBER: _builtins.int
     ROUTES_FIELD_NUMBER: _builtins.int
     standby: _builtins.bool
     """The node is in the standby location and must return its work."""
@@ -839,6 +905,8 @@ class HeartbeatReply(_message.Message):
     @_builtins.property
     def outbound(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.OutboundUpdate]: ...
     @_builtins.property
+    def sessions(self) -> _worker_pb2.SessionGrants: ...
+    @_builtins.property
     def routes(self) -> _worker_pb2.ConnectionRoutes:
         """Absent if work cannot be rerouted to another node."""
 
@@ -863,11 +931,12 @@ class HeartbeatReply(_message.Message):
         is_encrypted_at_rest: _builtins.bool = ...,
         knows_triggers: _builtins.bool = ...,
         unhealthy: _builtins.str = ...,
+        sessions: _worker_pb2.SessionGrants | None = ...,
         routes: _worker_pb2.ConnectionRoutes | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes", "sessions", b"sessions"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "knows_triggers", b"knows_triggers", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "set_forward_ms", b"set_forward_ms", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "knows_triggers", b"knows_triggers", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "sessions", b"sessions", "set_forward_ms", b"set_forward_ms", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

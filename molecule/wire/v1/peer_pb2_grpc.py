@@ -116,6 +116,11 @@ class PeerStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersRequest.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersReply.FromString,
                 _registered_method=True)
+        self.Sessions = channel.unary_unary(
+                '/molecule.wire.v1.Peer/Sessions',
+                request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsRequest.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsReply.FromString,
+                _registered_method=True)
         self.Tests = channel.unary_unary(
                 '/molecule.wire.v1.Peer/Tests',
                 request_serializer=molecule_dot_wire_dot_v1_dot_worker__pb2.TestConnection.SerializeToString,
@@ -241,6 +246,13 @@ class PeerServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Sessions(self, request, context):
+        """Asks the leader for the sessions of a connection.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Tests(self, request, context):
         """Asks the leader to test a connection from every node that it can reach.
         """
@@ -338,6 +350,11 @@ def add_PeerServicer_to_server(servicer, server):
                     servicer.Triggers,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersRequest.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersReply.SerializeToString,
+            ),
+            'Sessions': grpc.unary_unary_rpc_method_handler(
+                    servicer.Sessions,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsRequest.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsReply.SerializeToString,
             ),
             'Tests': grpc.unary_unary_rpc_method_handler(
                     servicer.Tests,
@@ -782,6 +799,33 @@ class Peer:
             '/molecule.wire.v1.Peer/Triggers',
             molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersRequest.SerializeToString,
             molecule_dot_wire_dot_v1_dot_peer__pb2.TriggersReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Sessions(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.Peer/Sessions',
+            molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsRequest.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_peer__pb2.SessionsReply.FromString,
             options,
             channel_credentials,
             insecure,

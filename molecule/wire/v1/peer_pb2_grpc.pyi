@@ -67,6 +67,8 @@ class PeerStub:
     """Forwards a membership change that an operator requested on another node. Leader only."""
     Triggers: _grpc.UnaryUnaryMultiCallable[_peer_pb2.TriggersRequest, _peer_pb2.TriggersReply]
     """Returns the health of triggers, as their nodes reported it. Leader only."""
+    Sessions: _grpc.UnaryUnaryMultiCallable[_peer_pb2.SessionsRequest, _peer_pb2.SessionsReply]
+    """Asks the leader for the sessions of a connection."""
     Tests: _grpc.UnaryUnaryMultiCallable[_worker_pb2.TestConnection, _peer_pb2.TestReply]
     """Asks the leader to test a connection from every node that it can reach."""
     Volatile: _grpc.UnaryStreamMultiCallable[_peer_pb2.VolatileRequest, _worker_pb2.VolatileSaid]
@@ -109,6 +111,8 @@ class PeerAsyncStub(PeerStub):
     """Forwards a membership change that an operator requested on another node. Leader only."""
     Triggers: _aio.UnaryUnaryMultiCallable[_peer_pb2.TriggersRequest, _peer_pb2.TriggersReply]  # type: ignore[assignment]
     """Returns the health of triggers, as their nodes reported it. Leader only."""
+    Sessions: _aio.UnaryUnaryMultiCallable[_peer_pb2.SessionsRequest, _peer_pb2.SessionsReply]  # type: ignore[assignment]
+    """Asks the leader for the sessions of a connection."""
     Tests: _aio.UnaryUnaryMultiCallable[_worker_pb2.TestConnection, _peer_pb2.TestReply]  # type: ignore[assignment]
     """Asks the leader to test a connection from every node that it can reach."""
     Volatile: _aio.UnaryStreamMultiCallable[_peer_pb2.VolatileRequest, _worker_pb2.VolatileSaid]  # type: ignore[assignment]
@@ -244,6 +248,14 @@ class PeerServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_peer_pb2.TriggersReply, _abc.Awaitable[_peer_pb2.TriggersReply]]:
         """Returns the health of triggers, as their nodes reported it. Leader only."""
+
+    @_abc_1.abstractmethod
+    def Sessions(
+        self,
+        request: _peer_pb2.SessionsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_peer_pb2.SessionsReply, _abc.Awaitable[_peer_pb2.SessionsReply]]:
+        """Asks the leader for the sessions of a connection."""
 
     @_abc_1.abstractmethod
     def Tests(

@@ -338,6 +338,7 @@ class WorkerStatus(_message.Message):
     SUSPECTED_CONNECTIONS_FIELD_NUMBER: _builtins.int
     CPU_US_FIELD_NUMBER: _builtins.int
     REQUESTS_FIELD_NUMBER: _builtins.int
+    SESSIONS_FIELD_NUMBER: _builtins.int
     resident_bytes: _builtins.int
     complete: _builtins.bool
     """True: lists everything that is running. False: lists only executions that just started or
@@ -357,6 +358,8 @@ class WorkerStatus(_message.Message):
     def suspected_connections(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """ENVIRONMENT/NAME of those that seem unreachable."""
 
+    @_builtins.property
+    def sessions(self) -> Global___SessionReport: ...
     def __init__(
         self,
         *,
@@ -367,10 +370,11 @@ class WorkerStatus(_message.Message):
         suspected_connections: _abc.Iterable[_builtins.str] | None = ...,
         cpu_us: _builtins.int = ...,
         requests: _builtins.int = ...,
+        sessions: Global___SessionReport | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["sessions", b"sessions"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["complete", b"complete", "cpu_us", b"cpu_us", "requests", b"requests", "resident_bytes", b"resident_bytes", "running", b"running", "suspected_connections", b"suspected_connections", "triggers", b"triggers"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["complete", b"complete", "cpu_us", b"cpu_us", "requests", b"requests", "resident_bytes", b"resident_bytes", "running", b"running", "sessions", b"sessions", "suspected_connections", b"suspected_connections", "triggers", b"triggers"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1115,6 +1119,7 @@ class LeaseRenewal(_message.Message):
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
     IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
+    SESSIONS_FIELD_NUMBER: _builtins.int
     ROUTES_FIELD_NUMBER: _builtins.int
     until_boottime_us: _builtins.int
     cluster_time_ms: _builtins.int
@@ -1128,6 +1133,8 @@ class LeaseRenewal(_message.Message):
     @_builtins.property
     def outbound(self) -> _containers.RepeatedCompositeFieldContainer[Global___OutboundUpdate]: ...
     @_builtins.property
+    def sessions(self) -> Global___SessionGrants: ...
+    @_builtins.property
     def routes(self) -> Global___ConnectionRoutes:
         """Absent if work cannot be rerouted to another node."""
 
@@ -1140,15 +1147,198 @@ class LeaseRenewal(_message.Message):
         log_levels: _abc.Iterable[Global___LogLevel] | None = ...,
         outbound: _abc.Iterable[Global___OutboundUpdate] | None = ...,
         is_encrypted_at_rest: _builtins.bool = ...,
+        sessions: Global___SessionGrants | None = ...,
         routes: Global___ConnectionRoutes | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes", "sessions", b"sessions"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "is_encrypted_at_rest", b"is_encrypted_at_rest", "log_levels", b"log_levels", "outbound", b"outbound", "routes", b"routes", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "is_encrypted_at_rest", b"is_encrypted_at_rest", "log_levels", b"log_levels", "outbound", b"outbound", "routes", b"routes", "sessions", b"sessions", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___LeaseRenewal: _TypeAlias = LeaseRenewal  # noqa: Y015
+
+@_typing.final
+class SessionReport(_message.Message):
+    """The connection pools of one worker."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    POOLS_FIELD_NUMBER: _builtins.int
+    SHARES_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def pools(self) -> _containers.RepeatedCompositeFieldContainer[Global___PoolUse]:
+        """Only those with sessions or calls."""
+
+    @_builtins.property
+    def shares(self) -> _containers.RepeatedCompositeFieldContainer[Global___SessionShare]: ...
+    def __init__(
+        self,
+        *,
+        pools: _abc.Iterable[Global___PoolUse] | None = ...,
+        shares: _abc.Iterable[Global___SessionShare] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["pools", b"pools", "shares", b"shares"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SessionReport: _TypeAlias = SessionReport  # noqa: Y015
+
+@_typing.final
+class PoolUse(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Process(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        PROCESS_FIELD_NUMBER: _builtins.int
+        IN_USE_FIELD_NUMBER: _builtins.int
+        WAITING_FIELD_NUMBER: _builtins.int
+        process: _builtins.str
+        in_use: _builtins.int
+        waiting: _builtins.int
+        def __init__(
+            self,
+            *,
+            process: _builtins.str = ...,
+            in_use: _builtins.int = ...,
+            waiting: _builtins.int = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["in_use", b"in_use", "process", b"process", "waiting", b"waiting"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    CONNECTION_FIELD_NUMBER: _builtins.int
+    SESSIONS_MAX_FIELD_NUMBER: _builtins.int
+    OPEN_FIELD_NUMBER: _builtins.int
+    IN_USE_FIELD_NUMBER: _builtins.int
+    WAITING_FIELD_NUMBER: _builtins.int
+    PROCESSES_FIELD_NUMBER: _builtins.int
+    connection: _builtins.str
+    """ENVIRONMENT/NAME"""
+    sessions_max: _builtins.int
+    open: _builtins.int
+    in_use: _builtins.int
+    waiting: _builtins.int
+    @_builtins.property
+    def processes(self) -> _containers.RepeatedCompositeFieldContainer[Global___PoolUse.Process]:
+        """Those with the most calls."""
+
+    def __init__(
+        self,
+        *,
+        connection: _builtins.str = ...,
+        sessions_max: _builtins.int = ...,
+        open: _builtins.int = ...,
+        in_use: _builtins.int = ...,
+        waiting: _builtins.int = ...,
+        processes: _abc.Iterable[Global___PoolUse.Process] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "in_use", b"in_use", "open", b"open", "processes", b"processes", "sessions_max", b"sessions_max", "waiting", b"waiting"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___PoolUse: _TypeAlias = PoolUse  # noqa: Y015
+
+@_typing.final
+class SessionShare(_message.Message):
+    """A worker's part of a session limit that applies to the whole cluster."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HOLDER_FIELD_NUMBER: _builtins.int
+    NAME_FIELD_NUMBER: _builtins.int
+    SESSIONS_MAX_FIELD_NUMBER: _builtins.int
+    LEAST_FIELD_NUMBER: _builtins.int
+    WANTED_FIELD_NUMBER: _builtins.int
+    MOST_FIELD_NUMBER: _builtins.int
+    OPEN_FIELD_NUMBER: _builtins.int
+    GRANTED_FIELD_NUMBER: _builtins.int
+    EPOCH_FIELD_NUMBER: _builtins.int
+    holder: _builtins.str
+    """A random ID."""
+    name: _builtins.str
+    """ENVIRONMENT/NAME of a connection, or the address of a server."""
+    sessions_max: _builtins.int
+    """0 for a server, whose limit is a setting of the leader."""
+    least: _builtins.int
+    wanted: _builtins.int
+    most: _builtins.int
+    open: _builtins.int
+    granted: _builtins.int
+    """The latest grant that the worker has received."""
+    epoch: _builtins.int
+    """The epoch of the leader that it last received grants from."""
+    def __init__(
+        self,
+        *,
+        holder: _builtins.str = ...,
+        name: _builtins.str = ...,
+        sessions_max: _builtins.int = ...,
+        least: _builtins.int = ...,
+        wanted: _builtins.int = ...,
+        most: _builtins.int = ...,
+        open: _builtins.int = ...,
+        granted: _builtins.int = ...,
+        epoch: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["epoch", b"epoch", "granted", b"granted", "holder", b"holder", "least", b"least", "most", b"most", "name", b"name", "open", b"open", "sessions_max", b"sessions_max", "wanted", b"wanted"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SessionShare: _TypeAlias = SessionShare  # noqa: Y015
+
+@_typing.final
+class SessionGrants(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Grant(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        HOLDER_FIELD_NUMBER: _builtins.int
+        SESSIONS_FIELD_NUMBER: _builtins.int
+        holder: _builtins.str
+        sessions: _builtins.int
+        def __init__(
+            self,
+            *,
+            holder: _builtins.str = ...,
+            sessions: _builtins.int = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["holder", b"holder", "sessions", b"sessions"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    EPOCH_FIELD_NUMBER: _builtins.int
+    GRANTS_FIELD_NUMBER: _builtins.int
+    epoch: _builtins.int
+    @_builtins.property
+    def grants(self) -> _containers.RepeatedCompositeFieldContainer[Global___SessionGrants.Grant]: ...
+    def __init__(
+        self,
+        *,
+        epoch: _builtins.int = ...,
+        grants: _abc.Iterable[Global___SessionGrants.Grant] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["epoch", b"epoch", "grants", b"grants"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SessionGrants: _TypeAlias = SessionGrants  # noqa: Y015
 
 @_typing.final
 class ConnectionRoutes(_message.Message):

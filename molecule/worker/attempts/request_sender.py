@@ -226,8 +226,7 @@ class RequestSender:
     async def _send(
         self, item: PerformRequest, opened: OpenedProcess, permit: Permit
     ) -> Answered | RequestDelayed:
-        with self._metrics.in_flight(item):
-            event = await self._call_component(item, opened, permit)
+        event = await self._call_component(item, opened, permit)
         if not isinstance(event, RequestDelayed):
             self._metrics.record_request(item, event)
         if isinstance(event, RequestFailed) and self._rerouter.applies_to(item, opened):

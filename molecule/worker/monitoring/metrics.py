@@ -6,9 +6,7 @@ Invariant: reports are batched, never sent per request.
 """
 
 import time
-from collections import defaultdict
 from collections.abc import Callable
-from contextlib import AbstractContextManager
 from typing import Final
 
 import structlog
@@ -58,18 +56,6 @@ def _discard(_message: w.FromWorker) -> None:
     """Discard a report; used when executions run without a node."""
 
 
-class _InFlight:
-    """Counts the blocks that are inside it."""
-
-    count = 0
-
-    def __enter__(self) -> None:
-        self.count += 1
-
-    def __exit__(self, *_error: object) -> None:
-        self.count -= 1
-
-
 class WorkerMetrics:
     """The metrics and spans of one worker process."""
 
@@ -89,7 +75,6 @@ class WorkerMetrics:
         self._now_s = now_s
         self._reported_at_s = float("-inf")
         self._reached: dict[Labels, float] = {}
-        self._in_flight: defaultdict[tuple[str, str], _InFlight] = defaultdict(_InFlight)
         self.tally = MetricBuffer()
         self._spans = spans
 
@@ -124,16 +109,9 @@ class WorkerMetrics:
         if (previous > 0) is not is_reached or at_s - abs(previous) >= _REACHABILITY_REFRESH_S:
             self._reached[name] = at_s if is_reached else -at_s
 
-    def in_flight(self, environment: str, connection: str) -> AbstractContextManager[None]:
-        """Count a request as using its connection's pool for the duration of the block."""
-        return self._in_flight[environment, connection]
-
     def sample_clients(self, packages: ProcessCache) -> None:
         """Sample the pool usage and credential expiry of the open clients."""
-        pools: dict[Labels, float] = {}
-        for name, size in packages.clients.pools.sizes().items():
-            used = min(size, self._in_flight[name].count)
-            pools[*name, "used"], pools[*name, "free"] = used, size - used
+        pools = packages.clients.pools.usage()
         self.tally.set_gauge(worker_metric_definitions.POOL, pools)
         self.tally.set_gauge(
             worker_metric_definitions.CREDENTIAL_EXPIRY, packages.clients.expiries()
@@ -228,10 +206,6 @@ class AttemptMetrics:
                 worker_metric_definitions.DOCUMENTS, *labels, by=finish.document_count
             )
         self._metrics.report(is_last=self._order.alone)
-
-    def in_flight(self, item: PerformRequest) -> AbstractContextManager[None]:
-        """Return a context manager that counts the request as in flight."""
-        return self._metrics.in_flight(self._order.environment, item.step.connection or "")
 
     def record_request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
         """Record the outcome of a request."""

@@ -535,3 +535,24 @@ class TestConformance(BrokerConformance):
 
     async def refusal(self, client):
         yield kit.Refusal(self.send(client, "exchange: none, routing_key: a", 1), "no exchange")
+
+
+async def test_triggers_share_a_connection_and_end_separately(server: Server) -> None:
+    queues = [await a_queue(server, f"shared-{n}") for n in range(3)]
+    *others, crashing = (a_trigger("amqp", connection="b", queue=queue) for queue in queues)
+    async with AsyncExitStack() as stack:
+        line = await stack.enter_async_context(tcp_proxy.proxy_to(server.port))
+        client = await stack.enter_async_context(an_amqp(server, port=line.port))
+        runs = [
+            await stack.enter_async_context(running_trigger(each, client, Cluster()))
+            for each in others
+        ]
+        await sent(server, queues[2], b"2")
+        await asyncio.sleep(0)
+        await run_until_crash(crashing, client, Cluster(), dies_at=1)
+        async with running_trigger(crashing, client, Cluster()) as again:
+            assert await again.taken(1) == [2]
+        for queue, run in zip(queues, runs, strict=False):
+            await sent(server, queue, b"1")
+            assert await run.taken(1) == [1]
+        assert len(line.writers) == 2

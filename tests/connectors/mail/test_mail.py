@@ -1,7 +1,7 @@
 """`mail` on real servers: sending is all-or-nothing, and each received mail runs once."""
 
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 from pathlib import Path
@@ -12,11 +12,12 @@ import pytest
 import pytest_asyncio
 
 from molecule.connectors.mail.connector import Mail
+from molecule.connectors.support.pools.callers import Caller, acting_as
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from molecule.sdk import testing as kit
 from tests.components.builders import Fence, a_client, performed
-from tests.components.trigger_fakes import Cluster
+from tests.components.trigger_fakes import Cluster, Context
 from tests.connectors import mail_servers, programs
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.mail_servers import PASSWORD, ImapServer, SmtpServer
@@ -284,3 +285,29 @@ class TestConformance(kit.Conformance):
 
     async def trigger_login(self, boxes):
         yield kit.RejectedLogin(self.read(boxes, "Login", word="wrong-word"), password="wrong-word")
+
+
+async def test_triggers_share_a_session_and_read_their_own_folders(boxes: ImapServer) -> None:
+    async with a_mail(boxes.settings()) as client:
+        sessions = []
+        for name in ("first", "second", "third"):
+            fill(boxes, name, f"Subject: {name}\r\n\r\nHello".encode())
+            trigger = a_trigger("mail", connection="post", folder=name, every="1s")
+            with acting_as(Caller(name)):
+                cluster = Cluster()
+                with suppress(Finished):
+                    await trigger.run(OnePoll(cluster, client))
+                async with client.mailbox_for_poll() as mailbox:
+                    sessions.append(mailbox)
+            (execution,) = cluster.executions.values()
+            assert execution.documents[0].value["subject"] == name
+        assert sessions[1] is sessions[2]
+
+
+class Finished(BaseException):
+    pass
+
+
+class OnePoll(Context):
+    async def wait(self, seconds: float) -> None:
+        raise Finished

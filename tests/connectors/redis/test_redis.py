@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
 from typing import Any
 from unittest.mock import Mock
 
@@ -12,7 +13,9 @@ from molecule.connectors.redis.connector import Redis
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, a_client, performed
+from tests.components.trigger_fakes import Cluster
 from tests.connectors import certificates, redis_server, tcp_proxy
+from tests.connectors.consuming import a_trigger, running_trigger
 from tests.connectors.programs import Program, free_port
 from tests.connectors.redis_server import PASSWORD, entries, execute, settings
 
@@ -218,3 +221,16 @@ async def test_a_connection_test_reports_the_ping_or_a_refused_connection(
         await nobody.test()
     await nobody.close()
     assert raised.value.error_code == "refused"
+
+
+async def test_many_triggers_need_few_connections(client: Redis, server: Program) -> None:
+    async with AsyncExitStack() as stack:
+        runs = []
+        for n in range(30):
+            trigger = a_trigger("redis", connection="r", stream=f"s{n}")
+            runs.append(
+                await stack.enter_async_context(running_trigger(trigger, client, Cluster()))
+            )
+            await performed(client, ADD.replace("late", f"s{n}"), n)
+        assert [await run.taken(1) for run in runs] == [[n] for n in range(30)]
+        assert 4 < str(await execute(server, "CLIENT", "LIST")).count("molecule") <= 8

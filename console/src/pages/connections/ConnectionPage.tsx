@@ -1,7 +1,7 @@
 import { Pause, Play, RotateCcw } from "lucide-react";
 import { Link, useParams } from "wouter";
 import { request } from "@/api/client";
-import { useRead } from "@/api/queries";
+import { POLLED, useRead } from "@/api/queries";
 import { SITE } from "@/api/site";
 import { ActionButton, Card, DataTable, ErrorNotice, Facts, Loaded, Loading } from "@/ui";
 import { Notice, Page, Time } from "@/ui";
@@ -10,6 +10,7 @@ import { Gauge } from "@/ui/Gauge";
 import { Subject } from "@/ui/Subject";
 import { EditButton } from "./buttons";
 import { ProcessLinks, useDependencies } from "./dependencies";
+import { Sessions } from "./Sessions";
 import { ConnectionState, describeRate, hasOverride, isBreakerOpen } from "./status";
 import type { Connection } from "./status";
 import { TestButton } from "./TestButton";
@@ -24,7 +25,7 @@ export default function ConnectionPage() {
   const { environment, name } = useParams<{ environment: string; name: string }>();
   const query = useRead("/connections/{environment}/{connection}", {
     path: { environment, connection: name },
-  });
+  }, POLLED);
   const dependencies = useDependencies(environment);
   const uses = dependencies.uses.filter((use) => use.connection === name);
   const credentials = [...new Set(uses.flatMap((use) => use.credentials))];
@@ -62,6 +63,7 @@ export default function ConnectionPage() {
                 }}
               />
             </Card>
+            <Sessions connection={connection} />
             <Limits connection={connection} />
             {!SITE && (
               <Card title="Used by" flush>

@@ -8,11 +8,13 @@ from weakref import WeakValueDictionary
 
 _TURN_S: Final = 2.0
 """How long a login that hangs may delay the next one."""
+BROKER_TURN_S: Final = 0.05
+"""Brokers accept concurrent logins, and hundreds of consumers must start within seconds."""
 _TURNS: Final[WeakValueDictionary[object, asyncio.Lock]] = WeakValueDictionary()
 
 
 @asynccontextmanager
-async def paced_login(server: str) -> AsyncIterator[None]:
+async def paced_login(server: str, *, turn_s: float = _TURN_S) -> AsyncIterator[None]:
     """Wait until no other connection of this worker is logging in to the server."""
     loop = asyncio.get_running_loop()
     turn = _TURNS.setdefault((loop, server), asyncio.Lock())
@@ -25,7 +27,7 @@ async def paced_login(server: str) -> AsyncIterator[None]:
             has_turn = False
             turn.release()
 
-    timer = loop.call_later(_TURN_S, pass_turn)
+    timer = loop.call_later(turn_s, pass_turn)
     try:
         yield
     finally:

@@ -169,7 +169,7 @@ async def test_steps_documents_and_requests_are_counted_and_reported_in_batches(
     assert worker.figure("connection_request_duration_seconds_count", **stock) == 5
     assert worker.figure("connection_reachable", **stock, node="n1") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 3
-    with worker.counting.in_flight("test", "stock"):
+    async with worker.packages.open("orders", "test").pool("stock").slot():
         worker.tell()
     assert worker.figure("connection_pool", **stock, state="used") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 2

@@ -48,6 +48,7 @@ def test_heartbeat_of_the_registered_run_is_answered_with_its_incarnation() -> N
         cluster_time_ms=1_234,
         lease_ms=TIMING.lease_ms,
         routes={},
+        sessions={"epoch": 1},
         knows_triggers=True,
     )
 
