@@ -109,7 +109,7 @@ class Mail:
         self._ca = settings.optional_text("ca")
         self._tokens: TokenCache | None = None
         self._credential = credential
-        # A poll may wait for its own executions, so it must not hold a slot that they need.
+        # Polls use the IMAP server, so they need not wait for emails that are being sent.
         self._mailboxes: SessionPool[Mailbox] = SessionPool(
             SlotPool(settings.integer("pool")), Mailbox.close
         )
@@ -169,7 +169,7 @@ class Mail:
 
     @asynccontextmanager
     async def mailbox_for_poll(self) -> AsyncIterator[Mailbox]:
-        """Borrow a session for a trigger. It stays open only if other triggers can use it."""
+        """Borrow a session for a trigger. Any folder may be selected in it."""
         async with self._mailboxes.slots.slot():
             pooled, is_reusable = await self._mailboxes.borrow(), False
             self._first_poller = self._first_poller or pooled.process
@@ -177,9 +177,14 @@ class Mail:
             try:
                 pooled.session = pooled.session or await self.mailbox().open()
                 yield pooled.session
-                is_reusable = self._has_several_pollers
+                is_reusable = True
             finally:
                 self._mailboxes.give_back(pooled, is_reusable=is_reusable)
+
+    def end_poll(self) -> None:
+        """Log out, unless other triggers can use the sessions."""
+        if not self._has_several_pollers:
+            self._mailboxes.discard_all()
 
     async def send(self, envelope: Envelope, content: bytes, call: CallContext) -> str:
         """Send an email to all recipients and return the server's reply. Raises `StepError`."""

@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Mail
-from molecule.connectors.mail.imap import FetchedMail, Mailbox
+from molecule.connectors.mail.imap import FetchedMail
 from molecule.connectors.support.target_errors import refused
 from molecule.expression.names import Names
 from molecule.formats.records import UnreadableInput
@@ -94,38 +94,43 @@ class MailTrigger:
         """Poll, submit and mark or move emails until cancelled."""
         client: Mail = context.client
         while True:
-            async with client.mailbox_for_poll() as mailbox:
-                id_prefix = f"{self._folder}/{await mailbox.select(self._folder)}"
-                taken: Sequence[int] = ()
-                while uids := await mailbox.search("ALL" if self._move_to else "UNSEEN"):
-                    if not set(taken).isdisjoint(uids):
-                        # Fail instead of taking the same emails forever in a tight loop.
-                        problem = (
-                            f"{self._folder}: the server did not mark or move the emails that "
-                            "were taken"
-                        )
-                        raise refused(
-                            f"{problem}; check that the account may modify them", "not_allowed"
-                        )
-                    context.report_lag(len(uids))
-                    taken = await self._take(context, mailbox, id_prefix, uids[:_BATCH_SIZE])
-                    if not taken:
-                        break
-                else:
-                    context.report_lag(0)
+            try:
+                taken = await self._take(context, ())
+                while taken:
+                    taken = await self._take(context, taken)
+            finally:
+                client.end_poll()
             await context.wait(self._every_s)
 
-    async def _take(
-        self, context: TriggerContext, mailbox: Mailbox, id_prefix: str, uids: Sequence[int]
-    ) -> Sequence[int]:
-        """Fetch and submit these emails, mark them as processed, and return their UIDs.
+    async def _take(self, context: TriggerContext, previous: Sequence[int]) -> Sequence[int]:
+        """Fetch and submit the next emails, mark them as processed, and return their UIDs.
 
-        Emails that the server did not return are left out of the result.
+        A submission can wait long for a backlog, so no session is held during it.
         """
-        mails = await mailbox.fetch(uids, each_bytes_max=_EACH_BYTES_MAX, bytes_max=_BATCH_BYTES)
+        client: Mail = context.client
+        async with client.mailbox_for_poll() as mailbox:
+            validity = await mailbox.select(self._folder)
+            uids = await mailbox.search("ALL" if self._move_to else "UNSEEN")
+            if not set(previous).isdisjoint(uids):
+                # Fail instead of taking the same emails forever in a tight loop.
+                raise refused(
+                    f"{self._folder}: the server did not mark or move the emails that were taken; "
+                    "check that the account may modify them",
+                    "not_allowed",
+                )
+            context.report_lag(len(uids))
+            if not uids:
+                return ()
+            mails = await mailbox.fetch(
+                uids[:_BATCH_SIZE], each_bytes_max=_EACH_BYTES_MAX, bytes_max=_BATCH_BYTES
+            )
+        id_prefix = f"{self._folder}/{validity}"
         await self._intake.take(context, [self._message(id_prefix, mail) for mail in mails])
         taken = [mail.uid for mail in mails]
-        if taken:
+        async with client.mailbox_for_poll() as mailbox:
+            # In a recreated folder, the same UIDs belong to other emails.
+            if not taken or await mailbox.select(self._folder) != validity:
+                return ()
             await mailbox.mark_processed(taken, move_to=self._move_to)
         return taken
 
