@@ -46,6 +46,11 @@ class Forgetful:
     async def mailbox(self) -> AsyncIterator["Forgetful"]:
         yield self
 
+    mailbox_for_poll = mailbox
+
+    def end_poll(self) -> None:
+        pass
+
     async def select(self, _folder: str) -> int:
         return 1
 

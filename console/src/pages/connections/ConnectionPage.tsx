@@ -23,9 +23,13 @@ const OVERRIDES: Record<string, string> = {
 
 export default function ConnectionPage() {
   const { environment, name } = useParams<{ environment: string; name: string }>();
-  const query = useRead("/connections/{environment}/{connection}", {
-    path: { environment, connection: name },
-  }, POLLED);
+  const query = useRead(
+    "/connections/{environment}/{connection}",
+    {
+      path: { environment, connection: name },
+    },
+    POLLED,
+  );
   const dependencies = useDependencies(environment);
   const uses = dependencies.uses.filter((use) => use.connection === name);
   const credentials = [...new Set(uses.flatMap((use) => use.credentials))];

@@ -19,6 +19,7 @@ export function Sessions({ connection: { sessions, environment } }: { connection
         <DataTable
           label="Processes that use or wait for a session"
           rows={sessions.processes}
+          empty={null}
           rowKey={(row) => row.process}
           columns={[
             {
