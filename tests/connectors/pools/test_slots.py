@@ -34,16 +34,17 @@ async def test_the_only_process_fills_the_pool_with_short_calls():
     assert len(take_all(pool, REPORT)) == 4
 
 
-async def test_processes_take_turns_on_one_slot():
+@pytest.mark.parametrize(("arrived", "served"), [("aaaabbc", "aabcaba"), ("abcdXY", "aXbYcd")])
+async def test_processes_take_turns_on_one_slot(arrived, served):
     pool, order = SlotPool(1), []
 
     async def call(process):
-        with pool.holding(await pool.acquire(Caller(process))):
+        with pool.holding(await pool.acquire(Caller(process, "", process.isupper()))):
             order.append(process)
             await asyncio.sleep(0)
 
-    await asyncio.gather(*map(call, "aaaabbc"))
-    assert "".join(order) == "aabcaba"
+    await asyncio.gather(*map(call, arrived))
+    assert "".join(order) == served
 
 
 async def test_a_pinned_session_occupies_its_slot_only_briefly():

@@ -90,6 +90,7 @@ class SlotPool:
         self._first_process: str | None = None
         self._is_shared = False
         self._is_reserve_misused = False
+        self._is_requests_turn = True
         self._admitted_at_s = 0.0
         if server is not None:
             server.pools.append(self)
@@ -220,15 +221,10 @@ class SlotPool:
         """Admit one waiting call of the process with the fewest slots; return False if none may."""
         if self.in_use >= self.size or (self.server and self.server.in_use >= self.server.size):
             return False
-        chosen = None
-        for caller in self._queues:
-            is_ahead = chosen is None or self.calls[caller.process] < self.calls[chosen.process]
-            if is_ahead and self._admits(caller):
-                chosen = caller
-                if caller.process not in self.calls:
-                    break
+        chosen = self._next_request() or self._next_in_turn()
         if chosen is None:
             return False
+        self._is_requests_turn = not (self._is_requests_turn and chosen.is_interactive)
         queue = self._queues.pop(chosen)
         admitted = queue.popleft()
         self._waiting -= 1
@@ -237,6 +233,23 @@ class SlotPool:
         if not admitted.done():
             admitted.set_result(self._take(chosen))
         return True
+
+    def _next_request(self) -> Caller | None:
+        """Let a request pass hundreds of polls or schedules, but only for every other slot."""
+        for caller in self._queues if self._is_requests_turn else ():
+            if caller.is_interactive and caller.process not in self.calls and self._admits(caller):
+                return caller
+        return None
+
+    def _next_in_turn(self) -> Caller | None:
+        chosen = None
+        for caller in self._queues:
+            is_ahead = chosen is None or self.calls[caller.process] < self.calls[chosen.process]
+            if is_ahead and self._admits(caller):
+                chosen = caller
+                if caller.process not in self.calls:
+                    break
+        return chosen
 
     def _free(self, caller: Caller) -> int:
         free = self.size - self.in_use
