@@ -314,6 +314,9 @@ class _FtpSession:
                     async with asyncio.timeout(_REASON_WAIT_S):
                         await self._client.command(None, ("2xx", "42x"))
                 raise
+        except GeneratorExit:
+            writer.transport.abort()  # A server that is still sending ignores a TLS shutdown.
+            raise
         finally:
             writer.close()
         await self._client.command(None, "2xx")

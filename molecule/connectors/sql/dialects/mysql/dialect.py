@@ -339,7 +339,7 @@ def _is_mariadb(connection: "AsyncConnection") -> bool:
 
 
 def _remember_login(connection: Any, _record: Any) -> None:
-    from pymysql import MySQLError
+    from pymysql import MySQLError  # type: ignore[import-untyped]
 
     with suppress(MySQLError):  # The sessions of such a server are replaced instead of reset.
         connection.run_async(lambda driver: driver.remember_login())
