@@ -36,7 +36,10 @@ def shared_lease(memory: int) -> ctypes.c_int64:
 
 
 def main(renewals: int, memory: int, pipe: int) -> None:
-    """Renew the lease until it expires or the worker exits. The arguments are descriptors."""
+    """Renew the lease until it expires or the worker exits. The arguments are descriptors.
+
+    A byte on standard output confirms the start, and another the first renewal.
+    """
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     timer, lease, events = BootTimer(signal.SIGKILL), shared_lease(memory), select.poll()
     timer.prepare()
@@ -49,7 +52,9 @@ def main(renewals: int, memory: int, pipe: int) -> None:
             return
         if until_us > max(lease.value, now_us):
             timer.set_until(until_us, now_us=now_us)
-            lease.value = until_us
+            is_first, lease.value = not lease.value, until_us
+            if is_first:
+                os.write(sys.stdout.fileno(), b"1")
 
 
 if __name__ == "__main__":

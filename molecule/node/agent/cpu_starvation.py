@@ -83,6 +83,11 @@ class StarvationDetector:
             return False
         return (samples[-1][1].ran_us - samples[0][1].ran_us) * _BUSY_PART >= self._lease_us
 
+    def waits_for_cpu(self, worker: str) -> bool:
+        """Return whether the worker has recently waited for a CPU for half of the time."""
+        (started_us, first), (ended_us, last) = self._samples[worker][0], self._samples[worker][-1]
+        return (last.waited_us - first.waited_us) * _WAITED_PART > ended_us - started_us
+
     def pop_was_starved(self, worker: str, *, now_us: int) -> bool:
         """Forget a dead worker and return whether it was starved.
 

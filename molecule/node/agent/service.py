@@ -475,6 +475,8 @@ class Agent:
                     times = cpu_starvation.read_cpu_times(pid)
                     if times is not None:
                         self._starvation.add_sample(worker, times, now_us=now_us)
+                        if slot := self.core.pool.get(worker):
+                            slot.waits_for_cpu = self._starvation.waits_for_cpu(worker)
 
     async def _report_loop(self) -> None:
         while True:

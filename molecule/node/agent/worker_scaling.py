@@ -112,6 +112,8 @@ class WorkerScaler:
         own = _of(workers, kind)
         if all(one.is_stalled for one in own):
             return len(own) <= self._cpus
+        if any(one.waits_for_cpu for one in own):
+            return False
         leaves_core = kind is not Workload.INTERACTIVE and self._callers_until_us > 0
         others = sum(one.is_busy for one in workers if one.workload is not kind)
         return len(own) + max(others, leaves_core) < self._cpus

@@ -55,6 +55,7 @@ class WorkerSlot:
     silent_ticks: int = 0
     is_stalled: bool = False
     """Whether the worker's reports are overdue, as when a step blocks its event loop."""
+    waits_for_cpu: bool = False
     may_stall: bool = False
     """Whether the node renews the lease at the worker's watchdog. A stopped worker is not busy."""
     has_stale_work: bool = False
@@ -80,7 +81,10 @@ class WorkerSlot:
         """Detect a stall. Ticks count too, because the node process may have been the one."""
         self.silent_ticks += self.ready
         is_overdue = now_us - self.last_seen_us > _STALLED_US
-        self.is_stalled = is_overdue and self.silent_ticks >= _STALLED_TICKS
+        # Another worker would make a lack of CPU time worse.
+        self.is_stalled = (
+            is_overdue and self.silent_ticks >= _STALLED_TICKS and not self.waits_for_cpu
+        )
 
     def record_cpu(self, cpu_us: int, *, now_us: int) -> None:
         """Update `cpu_share` from the worker's total CPU time."""

@@ -3,11 +3,11 @@
 import contextlib
 import fcntl
 import os
+import select
 import signal
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +15,7 @@ import molecule
 from molecule.support import kernel_calls, lease_watchdog
 from molecule.support.boot_timer import BootTimer, boottime_us
 
-_FIRST_RENEWAL_US: Final = 200_000
+_FIRST_RENEWAL_MS: Final = 200
 """How long the first renewal waits for the watchdog, because the very first step may block."""
 
 
@@ -47,10 +47,11 @@ class Watchdog:
             with contextlib.suppress(OSError):
                 datagram = lease_watchdog.encode(until_us)
                 self._socket.sendto(datagram, socket.MSG_DONTWAIT, self._address)
-        now_us = boottime_us()
-        while not self.until_us and boottime_us() < now_us + _FIRST_RENEWAL_US:
-            time.sleep(0.001)
-        self._recheck.set_until(max(until_us, self.until_us), now_us=now_us)
+        if not self.until_us:
+            confirmation = select.poll()
+            confirmation.register(self._output)
+            confirmation.poll(_FIRST_RENEWAL_MS)
+        self._recheck.set_until(max(until_us, self.until_us), now_us=boottime_us())
 
     def _check_lease(self, *_: object) -> None:
         """Stop before any other Python code if the lease ended during a machine suspend.
@@ -73,10 +74,12 @@ class Watchdog:
                 cwd=Path(molecule.__file__).parents[1],
                 pass_fds=descriptors,
                 stdout=subprocess.PIPE,
+                bufsize=0,
             )
         finally:
             os.close(its_end)
             os.close(memory)
         if not (self._process.stdout and self._process.stdout.read(1)):
             raise OSError(f"the watchdog exited with code {self._process.wait()}")
+        self._output = self._process.stdout
         return pipe

@@ -3,7 +3,7 @@
 Expressions let other threads run while they are evaluated.
 
 Invariant: a slow step blocks the event loop at most once per process version, and then for only one
-document, because a worker that is unresponsive for seconds is considered stuck. A step type that is
+document, because all other work of the worker has to wait for it. A step type that is
 declared slow never runs on the loop, and has its own threads so that it delays no other type.
 """
 
@@ -28,7 +28,7 @@ _SLICE_DOCUMENTS: Final = 64
 _SLICE_S: Final = 0.005
 _SLOW_S: Final = 0.050
 _QUICK_S: Final = 0.005
-_REMEMBERED_STEPS_MAX: Final = 1_000
+_REMEMBERED_STEPS_MAX: Final = 20_000
 _LIST_ON_LOOP_MAX: Final = 500
 _THREADS: Final = 2
 _LENGTHS_MAX: Final[Mapping[type, int]] = {list: 1_000, str: 100_000, bytes: 1_000}

@@ -95,6 +95,13 @@ def test_new_work_avoids_a_blocked_worker(workload):
     assert other not in (blocked, None)
 
 
+def test_no_worker_is_added_to_one_that_gets_no_cpu():
+    node = Node(8)
+    node.run("interactive", 2)
+    node.agent.pool.get("w1").waits_for_cpu = True
+    assert node.wait(3, silent="w1") == ["w1"]
+
+
 def test_the_largest_worker_is_killed_if_all_together_use_too_much():
     node = Node(2, all_workers_memory_bytes_max=100)
     node.run("load")
