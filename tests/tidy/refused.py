@@ -41,10 +41,13 @@ _DETACHED_TASKS = (
     "oidc/discovery.py",
     "vault/kv_secrets.py",
     "sql/connector.py",
+    "sql/dialects/sessions.py",
+    "pools/sessions.py",
     "network/connection_monitor.py",
     "network/reach_tests.py",
 )
-"""Work that must outlive its caller: a cache refresh whose result others share, and stopping the
+"""Work that must outlive its caller: returning or closing a pooled session, which the client awaits
+when it closes, a cache refresh whose result others share, and stopping the
 query of a cancelled call, which closing the connection awaits. Reachability checks are shared too,
 and may hang for longer than any caller can wait.
 """

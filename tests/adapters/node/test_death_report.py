@@ -34,7 +34,9 @@ class Voter:
 
     Change = Gate = Group = Join = Members = Package = Proposals = ReadIndex = other
     AwaitStandby = StandbyLag = other
-    CheckDuplicate = Dispatch = MasterKeys = Session = Tests = Triggers = Volatile = other
+    CheckDuplicate = Dispatch = MasterKeys = Session = Sessions = Tests = Triggers = Volatile = (
+        other
+    )
 
     async def start(self, node: str) -> PeerServer:
         server = PeerServer("127.0.0.1:0", live(node), limits=Limits())

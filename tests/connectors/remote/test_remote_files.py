@@ -12,6 +12,7 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.remote import read
 from molecule.connectors.remote.connector import RemoteFiles
+from molecule.connectors.support.pools.callers import Caller, acting_as
 from molecule.connectors.support.pools.sessions import IDLE_S
 from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
@@ -304,3 +305,15 @@ async def test_a_write_can_keep_an_existing_file(server: FileServer, client: Rem
     assert (await do(client, "write", f"{fields}rename")).values == ({"path": "out/a1.txt"},)
     files = {file.name: file.read_text() for file in (server.root / "out").iterdir()}
     assert files == {"a.txt": "old", "a1.txt": "new"}
+
+
+async def test_many_processes_share_a_few_logins(server: FileServer, client: RemoteFiles) -> None:
+    server.put("a", "1")
+
+    async def poll(process: int) -> object:
+        with acting_as(Caller(str(process))):
+            async with client.login() as login:
+                assert (await login.stat_file("a")).size == 1
+                return login
+
+    assert len(set(await asyncio.gather(*map(poll, range(100))))) <= 4
