@@ -275,6 +275,7 @@ class ExecutionRunner:
 
     async def _attempt(self) -> None:
         order = self._order
+        await self._services.packages.wait_for_turn(order.version, order.environment)
         with self._services.packages.using(order.version, order.environment) as opened:
             await self._run_opened(opened)
 

@@ -2,7 +2,7 @@
 
 The node process sends a package before any order that needs it.
 
-Invariant: an execution uses the environment settings that were current when it was delivered.
+Invariant: an execution uses the environment settings that its worker had when it started.
 """
 
 import asyncio
@@ -57,6 +57,7 @@ class ProcessCache:
         self._idle: OrderedDict[tuple[str, str], float] = OrderedDict()
         """When each process without users was last used, oldest first."""
         self._idle_bytes = 0
+        self._turn = asyncio.Lock()
         self._now_s = 0.0
         """The time from the first to the latest call of `expire`."""
         self._started_s: float | None = None
@@ -71,6 +72,16 @@ class ProcessCache:
             self.received.put_settings(name.removeprefix(_ENVIRONMENT), content)
         else:
             self.received.put_package(name, content)
+
+    async def wait_for_turn(self, version: str, environment: str) -> None:
+        """Wait until `open` may compile the process, if it may have to.
+
+        Hundreds of schedules can fire at once, and the event loop must run between compilations.
+        """
+        entry = self._entries.get((version, environment))
+        if entry is None or entry.checked_settings() is not self.received.settings(environment):
+            await self._turn.acquire()
+            asyncio.get_running_loop().call_soon(self._turn.release)
 
     def open(self, version: str, environment: str) -> OpenedProcess:
         """Return the cached process. Raises `NotFound` or the errors of `open_package`.

@@ -90,6 +90,19 @@ def test_a_package_is_sent_again_only_if_the_worker_may_have_evicted_it(bytes_ma
     assert (transfers == 300) is (bytes_max == 1_000_000)
 
 
+async def test_a_compiled_process_does_not_wait_for_a_burst_of_compilations():
+    cache, order = ProcessCache(REGISTRY, Limits()), []
+    versions = deliver(cache, repository(5))
+    cache.open(versions["p4"], "dev")
+
+    async def start(name):
+        await cache.wait_for_turn(versions[name], "dev")
+        order.append(cache.open(versions[name], "dev").process.definition.name)
+
+    await asyncio.gather(*map(start, versions))
+    assert order == ["p0", "p4", "p1", "p2", "p3"]
+
+
 class SilentNode:
     async def call(self, _message):
         await asyncio.Event().wait()
