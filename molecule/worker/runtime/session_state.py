@@ -1,12 +1,13 @@
 """Find the steps whose session a later step of the same execution may rely on.
 
 A write can leave a temporary table, a setting or a generated ID in its session. That matters only
-if the write or a later step runs statements that the user wrote.
+if the write or a later step runs statements that the user wrote. A query can leave a setting or a
+lock too, but one whose rows go on to another system must not hold a session meanwhile.
 """
 
 from typing import Protocol, runtime_checkable
 
-from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 
 
 @runtime_checkable
@@ -22,12 +23,24 @@ def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
     """Return the paths of the steps after which the execution keeps its session."""
     pinning = set()
     later: dict[str | None, set[str]] = {}
+    following: StepNode | None = None
     for step in reversed(list(definition.all_steps())):
         own, others = _declared(step), later.setdefault(step.connection, set())
         if any(own == "writes" or (own, other) in _DEPENDENT_PAIRS for other in others):
             pinning.add(step.path)
+        if own == "reads" and others and following and _may_prepare(step, following):
+            pinning.add(step.path)
         others.add(own)
+        following = step if step.connection else following
     return frozenset(pinning)
+
+
+def _may_prepare(query: StepNode, following: StepNode) -> bool:
+    """Return whether a query may set up its session, given the next step with a connection."""
+    is_statement = _declared(following) in ("reads", "writes")
+    return query.output.mode is OutputMode.KEEP or (
+        is_statement and following.connection == query.connection
+    )
 
 
 def _declared(step: StepNode) -> str:
