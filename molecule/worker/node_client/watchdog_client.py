@@ -71,7 +71,7 @@ class Watchdog:
         try:
             self._process = subprocess.Popen(  # noqa: S603 - runs Molecule itself
                 [sys.executable, "-S", "-m", lease_watchdog.__name__, *map(str, descriptors)],
-                cwd=Path(molecule.__file__).parents[1],
+                env=os.environ | {"PYTHONPATH": str(Path(molecule.__file__).parents[1])},
                 pass_fds=descriptors,
                 stdout=subprocess.PIPE,
                 bufsize=0,

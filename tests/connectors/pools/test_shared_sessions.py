@@ -10,6 +10,7 @@ from molecule.connectors.support.pools import sessions
 from molecule.connectors.support.pools.callers import Caller, acting_as
 from molecule.connectors.support.pools.slots import ServerSlots, SlotPool
 from molecule.model.errors import StepError
+from molecule.worker.attempts.request_sender import RequestSender
 from tests.components import postgresql_server
 from tests.components.builders import a_call
 from tests.connectors import mariadb_server
@@ -133,22 +134,31 @@ async def test_connections_to_one_server_close_each_others_idle_sessions(postgre
         assert max(await asyncio.gather(*calls)) == 2
 
 
-async def test_an_execution_keeps_its_session_while_another_process_uses_the_pool(postgresql):
+@pytest.mark.parametrize(
+    ("first", "value"),
+    [
+        ("sql.insert, table: orders", "lastval()"),
+        ("sql.query, statement: SELECT pg_try_advisory_lock(7)", "pg_advisory_unlock(7)::int"),
+    ],
+)
+async def test_an_execution_keeps_its_session_beside_another_process(
+    postgresql, first, value, monkeypatch
+):
     load = Load(
-        """steps:
-        - {id: add, type: sql.insert, connection: db, table: orders}
-        - {id: id, type: sql.query, connection: db, statement: "SELECT lastval() AS id"}""",
+        f"""steps:
+        - {{id: first, connection: db, type: {first}}}
+        - {{id: id, type: sql.query, connection: db, statement: "SELECT {value} AS id"}}""",
         {"db": ("sql", postgresql.settings(pool=1))},
         {"name": "first"},
     )
-    answer, others = load.node.call, []
+    perform, others = RequestSender.perform, []
 
-    async def interfere(message):
+    async def interfere(*arguments):
         client = await load.packages.opened.client("db")
         with acting_as(Caller("api", is_interactive=True)):
             others.extend(await query(client, PID))
-        return await answer(message)
+        return await perform(*arguments)
 
-    load.node.call = interfere
+    monkeypatch.setattr(RequestSender, "perform", interfere)
     assert (await load.outcome()).values == [{"id": 1}]
     assert others

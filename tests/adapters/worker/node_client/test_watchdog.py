@@ -38,7 +38,8 @@ class Worker(subprocess.Popen):
         self.node = WorkerProcesses(folder / "n")
         arguments = map(str, (folder / "n.w1", LEASE_US, stall_us, request_us))
         pipes = dict.fromkeys(("stdin", "stdout"), subprocess.PIPE)
-        super().__init__([sys.executable, "-c", WORKER, *arguments], **pipes)
+        environ = os.environ | {"PYTHONSAFEPATH": "1", "PYTHONPATH": ""}
+        super().__init__([sys.executable, "-c", WORKER, *arguments], env=environ, **pipes)
         assert self.stdout.readline() == b"blocked\n"
         (self.watchdog,) = psutil.Process(self.pid).children()
 
