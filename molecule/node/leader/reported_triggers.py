@@ -52,9 +52,10 @@ class ReportedTriggers:
                 self._held.pop(name, None)
         return True
 
-    def mark_changed(self, names: Iterable[DeploymentName]) -> None:
+    def mark_changed(self, names: Iterable[tuple[str, str]]) -> None:
         """Have these triggers compared at the next heartbeat."""
-        self._to_compare.update(dict.fromkeys(names))
+        for environment, process in names:
+            self._to_compare[environment, ProcessName(process)] = None
 
     def messages(self, state: ClusterState, node: Node) -> list[p.ToAgent]:
         """Return the next starts and stops that align the node's triggers with its assignments."""
