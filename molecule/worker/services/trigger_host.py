@@ -7,6 +7,10 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.services.trigger_runner import TriggerRunner
 
+_SUBMITTING_MAX: Final = 32
+"""Concurrent submissions of schedules and queue triggers. Hundreds can be due at one instant, and
+the node process must keep answering its peers.
+"""
 _START_PAUSE_S: Final = 0.001
 """The time left to other work between two starts, each of which compiles a process."""
 
@@ -18,6 +22,7 @@ class TriggerHost:
         self._services = services
         self._running: dict[tuple[str, str], tuple[TriggerRunner, asyncio.Task[None]]] = {}
         self._starting = asyncio.Lock()
+        self._submitting = asyncio.Semaphore(_SUBMITTING_MAX)
         self._changed: dict[TriggerRunner, None] = {}
         """The triggers whose health has changed since the last report."""
 
@@ -29,7 +34,7 @@ class TriggerHost:
             if current[0].token >= order.token:
                 return
             current[1].cancel()
-        runner = TriggerRunner(order, self._services)
+        runner = TriggerRunner(order, self._services, self._submitting)
         task = group.create_task(self._run(runner))
         self._running[name] = (runner, task)
         # A trigger that fails opens its process again, however long ago the package arrived.

@@ -93,7 +93,10 @@ class TriggerRunner(TriggerContext):
     _has_external_source = True
     _polls_queue = False
 
-    def __init__(self, order: w.RunTrigger, services: Services) -> None:
+    def __init__(
+        self, order: w.RunTrigger, services: Services, submitting: asyncio.Semaphore | None = None
+    ) -> None:
+        self._submitting = submitting or asyncio.Semaphore()
         self._order = order
         self._calls = services.calls
         self._metrics = services.metrics
@@ -578,7 +581,7 @@ class TriggerRunner(TriggerContext):
         while True:
             again = w.FromWorker()
             again.CopyFrom(message)
-            answer = await self._calls.call(again)
+            answer = await self._call(again)
             if answer.done or (answer.definite and answer.code in passing):
                 index = answer.standby_index or answer.group.standby_index
                 if index and self._has_external_source:
@@ -587,6 +590,12 @@ class TriggerRunner(TriggerContext):
             if answer.definite and answer.code in _PERMANENT_CODES:
                 _raise_rejection(answer.code, answer.message)
             await asyncio.sleep(_PAUSE_S)
+
+    async def _call(self, message: w.FromWorker) -> w.CallAnswer:
+        if self._has_external_source or not message.HasField("trigger_submit"):
+            return await self._calls.call(message)
+        async with self._submitting:
+            return await self._calls.call(message)
 
     async def _wait_for_standby(self, index: int) -> None:
         ask, has_warned = w.StandbyAsk(input_index=index), False

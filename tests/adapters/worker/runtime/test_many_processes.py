@@ -104,18 +104,23 @@ async def test_a_compiled_process_does_not_wait_for_a_burst_of_compilations():
 
 
 class SilentNode:
-    async def call(self, _message):
-        await asyncio.Event().wait()
+    submissions = 0
+
+    async def call(self, message):
+        if message.HasField("trigger_submit"):
+            self.submissions += 1
+            await asyncio.Event().wait()
+        return w.CallAnswer(done=True)
 
 
 async def test_triggers_start_in_turn_keep_their_packages_and_report_only_changes(monkeypatch):
     limits = Limits(packages_cached_bytes_max=10_000)
     cache = ProcessCache(REGISTRY, limits)
     versions, parsed = deliver(cache, repository(10)), record_parses(monkeypatch)
+    monkeypatch.setattr("molecule.worker.services.trigger_host._SUBMITTING_MAX", 3)
+    node = SilentNode()
     host = TriggerHost(
-        Services(
-            SilentNode(), HeldLease(), ClusterClock(), cache, StepExecutor(), limits, settle_ms=10
-        )
+        Services(node, HeldLease(), ClusterClock(), cache, StepExecutor(), limits, settle_ms=10)
     )
     async with asyncio.timeout(60), asyncio.TaskGroup() as group:
         for name, version in versions.items():
@@ -128,6 +133,7 @@ async def test_triggers_start_in_turn_keep_their_packages_and_report_only_change
         assert max(after - before for before, after in pairwise(counts)) == 1
         assert [one.process for one in host.take_statuses()] == list(versions)
         assert host.take_statuses() == []
+        assert node.submissions == 3
         host._running["dev", "p3"][0].report_lag(7)
         assert [(one.process, one.health.lag) for one in host.take_statuses()] == [("p3", 7)]
         for name in versions:
