@@ -65,7 +65,7 @@ def may_read_group(state: ClusterState, node: str, name: str) -> bool:
 
     For a shared group, an execution in its environment is enough.
     """
-    for shared_in in state.environments:
+    for shared_in in sorted(state.environments):
         if name.startswith(shared_group(shared_in, "")) and any(
             work.environment == shared_in for work in of_node(state, node)
         ):

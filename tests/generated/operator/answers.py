@@ -19,6 +19,9 @@ class Person:
         """Keys cannot be predicted in a long file, after `dedup`, or for a redriven order line."""
         if self.plan.source == "deduplicated batches":
             return True
+        # The writes of an execution are also unknown if it was cancelled and then partly erased.
+        if {"cancel", "erase"} <= {event for event, _ in self.plan.events}:
+            return True
         is_long = self.plan.source == "watched changes" and self.plan.batch_rows == 2
         return is_long or any(one.begins_at == "lines" for one in self.node.started)
 

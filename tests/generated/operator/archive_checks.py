@@ -18,6 +18,7 @@ class ArchiveChecks:
 
     async def after_execution(self, order):
         plan, sql, refused = self._plan, self._targets.sql, self._targets.refused
+        await self._targets.wait_for_rollback()
         view = await self._node.read("execution", order.execution)
         # A retry cannot tell which changes it has inserted if the source has changed again.
         may_fail = refused or (view["error_code"] == "source_changed" and "diff" in plan.source)
@@ -27,6 +28,9 @@ class ArchiveChecks:
         written = [version for (version,) in sql("DELETE FROM arrivals RETURNING *")]
         earlier = self._by_origin[view["origin"]]
         new = set(written) - earlier
+        if view["origin"] != view["id"] and plan.on_error == "drop":
+            # A retry owns the claims of its original, and may deliver a row that was dropped.
+            new &= set().union(*self._by_origin.values())
         for version in written:
             assert plan.archive != "keyed insert" or version not in earlier, (
                 f"version {version} was inserted twice"

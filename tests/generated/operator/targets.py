@@ -73,6 +73,15 @@ class Targets:
             files[f"connections/{name}"] = {"connection": name, "connector": kind}
         return {f"{name}.yaml": json.dumps(content) for name, content in files.items()}
 
+    async def wait_for_rollback(self):
+        """Wait for the lock of an interrupted write, whose rollback needs the event loop."""
+
+        def lock():
+            with contextlib.closing(sqlite3.connect(self.folder / "shop.db", 60)) as database:
+                database.execute("BEGIN IMMEDIATE")
+
+        await asyncio.to_thread(lock)
+
     def refuse(self, target="", ids=()):
         self.refused = {(target, id_) for id_ in ids}
         self.sql("DELETE FROM refused")

@@ -4,7 +4,7 @@ A hint is the node on which a submission asks to start immediately. Otherwise th
 among the eligible nodes.
 
 Invariant: a hint is honoured only if it overtakes no waiting execution of equal or higher priority
-that could run on that node, and none of another tenant.
+that could run on that node, and none of another tenant. `reserved_slots.py` has the exception.
 """
 
 from collections.abc import Iterable
