@@ -24,6 +24,7 @@ async def test_first_delivery_carries_the_input_and_where_to_run_it(node: OneNod
     token = await node.start("e1")
     assert await message(node) == w.RunExecution(
         waits_for_targets=True,
+        workload="background",
         execution="e1",
         token=token,
         attempt=1,
