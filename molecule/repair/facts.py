@@ -161,8 +161,11 @@ class Case:
     @property
     def is_load(self) -> bool:
         """Whether the attempts have read a list of rows."""
-        reads = (self.former_profile or self.profile).reads
-        return any(is_list or path in self.past.expanded for path, is_list in reads.items())
+        profile = self.former_profile or self.profile
+        return any(
+            is_list or profile.has_bookmark or path in self.past.expanded
+            for path, is_list in profile.reads.items()
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

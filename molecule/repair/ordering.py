@@ -59,6 +59,13 @@ def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:
     profile, newer = case.profile, case.newer
     if not (profile.reloads and case.is_load) or (profile.saves_progress and case.has_completed):
         return
+    if profile.has_bookmark:
+        # The failed load has not saved its bookmark, so a later one has started at the same row.
+        if later := newer.related or newer.running_newer or newer.completed_read:
+            reason = f"execution {later} has read the source since, from the same bookmark, for"
+            advice = "repair that execution if it has failed, and use `molecule repair --dismiss`"
+            yield Objection(Risk.REPEAT, reason, profile.reloads, advice)
+        return
     # An operator who asks for the stored rows, or for a named source, knows that they are missing.
     is_rereading = Way.RERUN in request.ways
     if request.ways and not (is_rereading and profile.has_fixed_source and not case.begins_at):

@@ -65,6 +65,7 @@ class _Analysis:
                     steps[one.path].saves_progress and one.type != "dedup" for one in self._every
                 )
             ),
+            has_bookmark=bool(self._bookmarks),
             has_fixed_source=first is not None and _is_fixed(first),
             reloads=tuple(
                 one.path

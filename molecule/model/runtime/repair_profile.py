@@ -81,6 +81,8 @@ class RepairProfile:
     """Whether every execution reads the same file, query or address."""
     reloads: tuple[str, ...] = ()
     """The writes that add a row again each time that an execution reads it."""
+    has_bookmark: bool = False
+    """Whether a stored value selects the rows to read, so that even one row is a list."""
     is_ordered: bool = False
     """Whether the process has a concurrency key."""
     is_serial: bool = False

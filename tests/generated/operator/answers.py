@@ -16,14 +16,14 @@ class Person:
 
     @property
     def _has_unknown_keys(self):
-        """Keys cannot be predicted in a long file, after `dedup`, or for a redriven order line."""
+        """Keys cannot be predicted in a long file, after `dedup`, or beside order lines."""
         if self.plan.source == "deduplicated batches":
             return True
         # The writes of an execution are also unknown if it was cancelled and then partly erased.
         if {"cancel", "erase"} <= {event for event, _ in self.plan.events}:
             return True
         is_long = self.plan.source == "watched changes" and self.plan.batch_rows == 2
-        return is_long or any(one.begins_at == "lines" for one in self.node.started)
+        return is_long or "lines" in self.plan.writes
 
     async def repair_everything(self):
         """Repair until nothing is open, and return whether the planner had to ask."""

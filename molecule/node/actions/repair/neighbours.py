@@ -221,6 +221,8 @@ class Neighbours:
         if profile.passes_reserved_rows and view["state"] == ExecutionState.COMPLETED:
             return True
         past = await self._sources.past(view)
+        if profile.has_bookmark and profile.reloads and any(map(past.passed.get, profile.reads)):
+            return True  # Its own repair will write the rows that it has read.
         steps = (
             one
             for one in profile.steps.values()

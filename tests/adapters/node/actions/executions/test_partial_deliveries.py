@@ -136,3 +136,22 @@ async def test_version_1_holds_back_a_row_only_for_a_declared_effect(fields, ded
         await player.source.deliver(player.changes)
         assert len(player.targets.rows("pay")) == requests
         assert player.targets.rows("mirror") == ([] if requests == 1 else [(1, 5)])
+
+
+@pytest.mark.parametrize("ids", [[1], [1, 2]])
+@pytest.mark.parametrize(
+    ("command", "refused_later"), [("repair_all", []), ("resume", []), ("repair_all", [1])]
+)
+async def test_a_failed_load_does_not_follow_a_later_one_past_its_bookmark(
+    ids, command, refused_later
+):
+    async with player_of(Plan("bookmark", ("ledger",))) as player:
+        await player.change([])
+        player.targets.refuse("ledger", ids)
+        await player.play("change", [(id_, 5) for id_ in ids])
+        player.targets.refuse("ledger", refused_later)
+        await player.play("change", [(3, 5)])
+        player.targets.refuse()
+        await player.play(command, 0)
+        await run(player)
+        assert player.targets.rows("ledger") == sorted(player.changes)
