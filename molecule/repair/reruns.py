@@ -31,7 +31,9 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
     order = ordering.check(case, request, [] if is_current else steps)
-    if case.profile.is_mirror and case.newer.running:
+    # A running repair may write its stored rows after this one has written the current ones.
+    may_race = is_current and any(one.depends_on_order for one in steps)
+    if (case.profile.is_mirror or may_race) and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
     return Plan(
         way=Way.RERUN,
