@@ -160,12 +160,15 @@ class Case:
 
     @property
     def is_load(self) -> bool:
-        """Whether the attempts have read a list of rows."""
+        """Whether the attempts have read rows of a source, and not only looked something up."""
         profile = self.former_profile or self.profile
-        return any(
-            is_list or profile.has_bookmark or path in self.past.expanded
-            for path, is_list in profile.reads.items()
-        )
+        return self.has_read_list or (profile.has_bookmark and bool(profile.reads))
+
+    @property
+    def has_read_list(self) -> bool:
+        """Whether the attempts have read a list of rows, which the engine then records."""
+        reads = (self.former_profile or self.profile).reads
+        return any(is_list or path in self.past.expanded for path, is_list in reads.items())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

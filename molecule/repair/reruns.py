@@ -170,7 +170,7 @@ def _with_same_keys(case: Case, steps: list[StepProfile]) -> Iterator[Objection]
     keyed = tuple(one.path for one in ran if one.needs_reads)
     # A read is recorded before any of its rows is written.
     has_written = not past.is_complete or any(path in past.affected for path in keyed)
-    if keyed and has_written and case.is_load and not (case.has_reads or case.begins_at):
+    if keyed and has_written and case.has_read_list and not (case.has_reads or case.begins_at):
         reason = "the source would be read again, but no record is left of the rows of these steps"
         yield Objection(Risk.REPEAT, reason, keyed)
     yield from _moved_writes(case, steps)
