@@ -178,7 +178,11 @@ class NodeConfig(Settings):
     [standby](../operations/standby.md).
     """
     slots: int = Field(
-        128, ge=1, le=10_000, description="Maximum number of concurrent executions on this node."
+        128,
+        ge=1,
+        le=10_000,
+        description="Concurrent executions on this node. From 32 on, a seventh more are reserved "
+        "for callers who wait.",
     )
     workers: int = Field(0, ge=0, le=64)
     """A fixed number of worker processes, which all run every kind of work. With 0, the node starts

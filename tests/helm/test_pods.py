@@ -140,7 +140,7 @@ async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder:
             assert await worker.probe("startupProbe", client)
             assert await worker.probe("livenessProbe", client)
             metrics = (await client.get(f"http://{pods.health_address}/metrics")).text
-            assert 'molecule_node_slots{state="free"} 128' in metrics
+            assert 'molecule_node_slots{state="free"} 146' in metrics
             assert 'molecule_certificate_expiry_timestamp_seconds{kind="node"}' in metrics
             assert 'molecule_node_resident_memory_bytes{role="node"}' in metrics
             await change_of_authority(voters, worker)

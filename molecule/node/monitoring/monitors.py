@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from molecule.cluster.rules.scheduling import reserved_slots
 from molecule.config import NodeConfig
 from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.agent.service import Agent
@@ -55,7 +56,7 @@ class Monitors:
             replica=replica,
             metrics=metrics,
             leads=lambda: leader.epoch is not None,
-            slots=0 if config.witness else config.slots,
+            slots=0 if config.witness else reserved_slots.with_reserve(config.slots),
             seen=lambda: NodeSample(
                 held=len(agent.core.held),
                 missing_documents=payloads.missing,

@@ -9,6 +9,7 @@ from typing import Final
 
 import orjson
 
+from molecule.cluster.rules.scheduling import reserved_slots
 from molecule.config import NodeConfig
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.clocks.cluster_clock import boottime_us
@@ -74,7 +75,9 @@ class WorkerNodeHealth:
         if now_us >= self._scrape_expires_us:
             metrics.raft.lease_margin.set((self._agent.lease_until_us - now_us) / 1_000_000)
             metrics.slots.labels("used").set(used)
-            metrics.slots.labels("free").set(max(0, self._config.slots - used))
+            metrics.slots.labels("free").set(
+                max(0, reserved_slots.with_reserve(self._config.slots) - used)
+            )
             self._scrape = metrics.render_for_worker_node()
             self._scrape_expires_us = now_us + _SCRAPE_REUSED_US
         return self._scrape

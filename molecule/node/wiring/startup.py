@@ -15,6 +15,7 @@ from typing import NoReturn
 from molecule import __version__
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.scheduling import reserved_slots
 from molecule.config import NodeConfig
 from molecule.model.naming.locations import stored_location
 from molecule.model.runtime.storage_cipher import RECORD_KIND
@@ -74,7 +75,7 @@ def registration_command(config: NodeConfig, launch: LaunchParameters) -> c.Regi
         life=launch.life,
         labels=config.labels,
         zone=config.zone,
-        slots=0 if config.witness else config.slots,
+        slots=0 if config.witness else reserved_slots.with_reserve(config.slots),
         witness=config.witness,
         location=stored_location(config.location),
         rpc_address=config.rpc if config.role == "voter" else "",

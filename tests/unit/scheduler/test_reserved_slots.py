@@ -2,13 +2,14 @@
 
 import pytest
 
+from molecule.cluster.rules.scheduling import reserved_slots
 from molecule.scheduler import placement_hint
 from tests.unit.cluster.builders import Replica
 from tests.unit.scheduler.test_planner import play
 
 
-def with_backlog(*, is_awaited=False, **options):
-    replica = Replica(nodes=1, slots=32, **options)
+def with_backlog(*, is_awaited=False, slots=32, **options):
+    replica = Replica(nodes=1, slots=slots, **options)
     for number in range(50):
         replica.submit(f"e{number}", has_waiting_caller=is_awaited)
     return replica
@@ -40,3 +41,9 @@ def test_only_as_many_callers_as_the_reserve_overtake_a_backlog():
 
 def test_earlier_rules_reserve_nothing():
     assert len(play(with_backlog(rules=9), rounds=3)) == 32
+
+
+@pytest.mark.parametrize("slots", [31, 32, 34, 35, 48])
+def test_one_process_can_use_all_configured_slots(slots):
+    replica = with_backlog(is_awaited=True, slots=reserved_slots.with_reserve(slots))
+    assert len(play(replica, rounds=3)) == slots

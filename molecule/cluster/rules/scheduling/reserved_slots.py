@@ -12,6 +12,11 @@ _SLOTS_MIN: Final = 32
 _RESERVED_PART: Final = 8
 
 
+def with_reserve(slots: int) -> int:
+    """Return the slots that a node registers, so that the configured `slots` stay unreserved."""
+    return slots + slots // (_RESERVED_PART - 1) if slots >= _SLOTS_MIN else slots
+
+
 def count(state: ClusterState, node: Node) -> int:
     """Return the number of a node's slots that are reserved."""
     has_reserve = state.rules_version >= _RULES and node.slots >= _SLOTS_MIN
