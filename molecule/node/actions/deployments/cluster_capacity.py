@@ -2,18 +2,29 @@
 
 A deployment that does not increase a number is always allowed, so a cluster that is past a limit
 can still redeploy and remove processes. Environments that run only at sites do not count.
+
+Release 0.5.0 had no such limits, so a default limit refuses only files with language version 2.
 """
 
+import re
 from collections.abc import Iterable, Mapping
+from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.definition.process.language_versions import declared_version
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import LimitExceeded
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
+_PROCESSES_DEFAULT: Final = 20_000
+_TRIGGERS_DEFAULT: Final = 12_000
+_VERSION_2: Final = re.compile(rb"""molecule["']?\s*:\s*2""")
+"""Selects the files that are worth parsing, because a repository may have thousands."""
 _Deployed = dict[tuple[str, str], bool]
 """Whether each deployed process has an enabled trigger that runs in a worker."""
 
@@ -29,7 +40,8 @@ def check_files(
         path.startswith("processes/") and path.endswith(".yaml") and called not in content
         for path, content in files.items()
     )
-    _check_processes(limits, len(before), own + sum(name[0] != environment for name in before))
+    after = own + sum(name[0] != environment for name in before)
+    _check_processes(limits, len(before), after, files)
 
 
 def check_build(
@@ -37,15 +49,45 @@ def check_build(
     limits: Limits,
     environment: str,
     versions: Iterable[w.BuiltVersion],
+    files: Mapping[str, bytes],
     *,
     prune: bool,
 ) -> None:
     """Raise `LimitExceeded` if these versions cannot be deployed."""
+    after = _with_build(state, environment, versions, prune=prune)
+    _check(limits, _deployed(state), after, files)
+
+
+def warnings(
+    state: ClusterState,
+    limits: Limits,
+    environment: str,
+    versions: Iterable[w.BuiltVersion] = (),
+    *,
+    prune: bool = False,
+) -> list[str]:
+    """Return a warning for each default limit that the cluster exceeds with these versions."""
+    after = _with_build(state, environment, versions, prune=prune)
+    counts = (
+        ("deployed_processes", limits.deployed_processes_max, _PROCESSES_DEFAULT, len(after)),
+        ("enabled_triggers", limits.enabled_triggers_max, _TRIGGERS_DEFAULT, sum(after.values())),
+    )
+    return [
+        f"{count:,} {name.replace('_', ' ')} exceed the {default:,} that one cluster is sized for; "
+        f"run an environment at a site, or set limits.{name}_max on every voter"
+        for name, configured, default, count in counts
+        if configured is None and count > default
+    ]
+
+
+def _with_build(
+    state: ClusterState, environment: str, versions: Iterable[w.BuiltVersion], *, prune: bool
+) -> _Deployed:
     before = _deployed(state)
     after = {name: runs for name, runs in before.items() if not prune or name[0] != environment}
     for built in versions if state.runs_here(environment) else ():
         after[environment, built.process] = built.trigger_on and built.options.has_trigger
-    _check(limits, before, after)
+    return after
 
 
 def check_commands(state: ClusterState, limits: Limits, commands: Iterable[c.Command]) -> None:
@@ -58,7 +100,7 @@ def check_commands(state: ClusterState, limits: Limits, commands: Iterable[c.Com
         version = state.versions.get((ProcessName(wanted.process), VersionId(wanted.version)))
         if version is not None and state.runs_here(wanted.environment):
             after[wanted.environment, wanted.process] = wanted.trigger_on and version.has_trigger
-    _check(limits, before, after)
+    _check(limits, before, after, {})
 
 
 def _deployed(state: ClusterState) -> _Deployed:
@@ -70,26 +112,41 @@ def _deployed(state: ClusterState) -> _Deployed:
     }
 
 
-def _check(limits: Limits, before: _Deployed, after: _Deployed) -> None:
-    _check_processes(limits, len(before), len(after))
+def _check(limits: Limits, before: _Deployed, after: _Deployed, files: Mapping[str, bytes]) -> None:
+    _check_processes(limits, len(before), len(after), files)
     triggers = sum(after.values())
-    if triggers > max(limits.enabled_triggers_max, sum(before.values())):
+    configured = limits.enabled_triggers_max
+    allowed = _TRIGGERS_DEFAULT if configured is None else configured
+    if triggers > max(allowed, sum(before.values())) and _is_enforced(configured, files, limits):
         raise LimitExceeded(
             limit="enabled_triggers_max",
-            allowed=limits.enabled_triggers_max,
+            allowed=allowed,
             asked=triggers,
             hint=_hint("enabled triggers", "Turn off unused triggers"),
         )
 
 
-def _check_processes(limits: Limits, before: int, after: int) -> None:
-    if after > max(limits.deployed_processes_max, before):
+def _check_processes(limits: Limits, before: int, after: int, files: Mapping[str, bytes]) -> None:
+    configured = limits.deployed_processes_max
+    allowed = _PROCESSES_DEFAULT if configured is None else configured
+    if after > max(allowed, before) and _is_enforced(configured, files, limits):
         raise LimitExceeded(
             limit="deployed_processes_max",
-            allowed=limits.deployed_processes_max,
+            allowed=allowed,
             asked=after,
             hint=_hint("processes", "Delete unused processes"),
         )
+
+
+def _is_enforced(configured: int | None, files: Mapping[str, bytes], limits: Limits) -> bool:
+    roots = (
+        safe_yaml.load(content, Findings(path, limit=1), limits)
+        for path, content in files.items()
+        if path.startswith("processes/") and path.endswith(".yaml") and _VERSION_2.search(content)
+    )
+    return configured is not None or any(
+        root and (declared_version(root) or 1) > 1 for root in roots
+    )
 
 
 def _hint(counted: str, remedy: str) -> str:

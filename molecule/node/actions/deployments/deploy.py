@@ -307,7 +307,7 @@ class Deployer:
         if single is not None:
             reply = single.narrow(self._state(), reply)
         cluster_capacity.check_build(
-            self._state(), self._limits, environment, reply.versions, prune=prune
+            self._state(), self._limits, environment, reply.versions, files, prune=prune
         )
         upgrade_guard.check_components(self._state(), reply.versions)
         await upgrade_guard.check_fields(self._state(), files, self._limits)
@@ -420,6 +420,9 @@ class Deployer:
         via_hub = [built.process for built in reply.versions if built.options.listener.via_hub]
         return [
             *map(str, _findings(reply.warnings)),
+            *cluster_capacity.warnings(
+                self._state(), self._limits, environment, reply.versions, prune=prune
+            ),
             *site_send_warnings.for_listeners(self._state(), self._site, environment, via_hub),
             *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]

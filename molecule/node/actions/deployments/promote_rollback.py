@@ -261,6 +261,7 @@ class VersionActions:
         via_hub = [version.process] if version.listener and version.listener.via_hub else []
         return [
             *fit["changed_defaults"],
+            *cluster_capacity.warnings(self._state(), self._limits, activation.environment),
             *site_send_warnings.for_listeners(
                 self._state(), self._site, activation.environment, via_hub
             ),
