@@ -14,6 +14,8 @@ class ListTraits:
     """The user allows such a replacement although rows were set aside before it."""
     carries_state: bool = False
     """The result for a document depends on the earlier ones, so a redrive needs their state."""
+    reads_batches: bool = False
+    """The operation can read a long list in batches, through `CallContext.list_builder`."""
 
 
 def traits_of(component: object) -> ListTraits:
@@ -25,4 +27,5 @@ def traits_of(component: object) -> ListTraits:
     traits.writes_jointly = bool(getattr(component, "writes_jointly", False))
     traits.runs_when_empty = bool(getattr(component, "runs_when_empty", False))
     traits.carries_state = bool(getattr(component, "carries_state", False))
+    traits.reads_batches = bool(getattr(component, "reads_batches", False))
     return traits

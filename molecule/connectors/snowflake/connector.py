@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import importlib
 from collections.abc import AsyncIterator, Callable
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -38,8 +39,11 @@ if TYPE_CHECKING:
                 "Address of the account, if it is not `https://ACCOUNT.snowflakecomputing.com`.",
                 required=False,
             ),
-            "pool": sdk.Field.integer(
-                "Maximum sessions per worker.", default=8, minimum=1, maximum=100
+            "pool": replace(
+                Field.integer(
+                    "Maximum sessions per worker. Unlimited by default.", minimum=1, maximum=100
+                ),
+                required=False,
             ),
             "sessions_max": drivers.SESSIONS_MAX,
             **drivers.ROUTE_FIELDS,

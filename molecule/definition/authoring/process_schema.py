@@ -196,6 +196,11 @@ _OPTIONS: Final[dict[str, Schema]] = {
         **_DURATION,
         "description": "How long work without a waiting caller waits for an unreachable target.",
     },
+    "pool_scope": _enum_schema(
+        "connection",
+        "process",
+        doc="Whether a connection's `pool` limits all processes together, or this one alone.",
+    ),
     "dedup_window": {
         **_DURATION,
         "description": "How long an idempotency key is remembered after its execution finishes.",

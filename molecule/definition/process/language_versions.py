@@ -101,6 +101,15 @@ def _may_wait_for_target(process: YamlNode) -> bool:
     return has_target and _text(options, "durability") != "volatile"
 
 
+def _may_use_pool(process: YamlNode) -> bool:
+    """Return whether a step may use a connection other than a local folder, which has no pool."""
+    return any(
+        _text(step, "type") == "call"
+        or ("connection" in step.items and not _text(step, "type").startswith("file."))
+        for step in _steps_in(process)
+    )
+
+
 DEFAULTS: Final[tuple[Default, ...]] = (
     Default(
         owner="step",
@@ -275,6 +284,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="Work without a waiting caller waits this long for an unreachable target, instead "
         "of failing after a few seconds.",
         applies=_may_wait_for_target,
+    ),
+    Default(
+        owner="options",
+        path="pool_scope",
+        version_1="process",
+        version_2="connection",
+        release_0_5="process",
+        effect="With `connection`, a call waits for a full pool instead of opening another "
+        "session, and most queries do not keep their session for later steps.",
+        applies=_may_use_pool,
     ),
 )
 

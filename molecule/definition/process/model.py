@@ -168,7 +168,7 @@ class StepNode:
     @property
     def reads_batches(self) -> bool:
         """Whether the operation declares that it can read a long list in batches."""
-        return getattr(self.component, "reads_batches", False)
+        return self.traits.reads_batches
 
     @property
     def has_more_connections(self) -> bool:
@@ -270,6 +270,8 @@ class Options:
     expires_ms: int = 0
     outage_wait_ms: int = field(default=0, kw_only=True)
     """How long an execution without a waiting caller waits for an unreachable target."""
+    pool_scope: str = field(default="connection", kw_only=True)
+    """With `process`, other processes take neither its concurrency nor its session state."""
     dedup_window_ms: int = 0
     retain_ms: int = 0
     """How long a finished execution is fully retained; 0 uses the cluster's default."""

@@ -15,6 +15,7 @@ from molecule.model.alerting.deadline import Deadline
 _FAILOVER: Final = ("resume", "restart", "hold", "fail")
 _DURABILITY: Final = ("durable", "volatile")
 _ISOLATION: Final = ("shared", "process")
+_POOL_SCOPE: Final = ("connection", "process")
 OPTION_NAMES: Final = (
     "failover",
     "hold_for",
@@ -28,6 +29,7 @@ OPTION_NAMES: Final = (
     "timeout",
     "expires",
     "outage_wait",
+    "pool_scope",
     "dedup_window",
     "retain",
     "deadline",
@@ -95,6 +97,7 @@ class _OptionsParser:
             timeout_ms=self._duration("timeout"),
             expires_ms=self._duration("expires"),
             outage_wait_ms=self._duration("outage_wait"),
+            pool_scope=self._choice("pool_scope", _POOL_SCOPE),
             dedup_window_ms=window_ms,
             retain_ms=self._retain(window_ms or self.reader.limits.dedup_window_ms),
             deadline=self._deadline(),

@@ -102,6 +102,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("processes", "molecule=*2*"): 10,
     ("processes", "options.deadline.every"): 9,
     ("processes", "options.outage_wait"): 10,
+    ("processes", "options.pool_scope"): 10,
     ("processes", "variables"): 8,
     ("singer", "each_run"): 9,
     ("singer", "scratch_files"): 9,

@@ -313,6 +313,7 @@ class ExecutionRunner:
                     for instruction in instructions:
                         if isinstance(instruction, Finish):
                             self.stop()
+                            opened.keep_sessions(instruction.state)
                             await self._finish(instruction)
                             return
                         if not self._may_start(instruction):
@@ -323,6 +324,7 @@ class ExecutionRunner:
                             self._pending.append(result)
         except BaseExceptionGroup as group:
             raise _cause(group) from group
+        opened.keep_sessions(ExecutionState.PENDING)
         await self._checkpoint_and_hand_back()
 
     def _may_start(self, instruction: Instruction) -> bool:

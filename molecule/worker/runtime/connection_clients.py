@@ -36,6 +36,7 @@ class OwnedClient:
     versions: tuple[int, ...]
     """The version of each of the connection's credentials."""
     slots: SlotPool | None
+    is_shared: bool
     client: Connector | None = None
     users: int = 0
     """The number of running attempts and triggers that have used it."""
@@ -69,16 +70,19 @@ class ConnectionClients:
     def __iter__(self) -> Iterator[OwnedClient]:
         return (owned for alike in self._owned.values() for owned in alike)
 
-    def get(self, environment: str, connection: Connection, *, version: str) -> OwnedClient:
+    def get(
+        self, environment: str, connection: Connection, *, version: str, may_share: bool = True
+    ) -> OwnedClient:
         """Return the client with the current secrets that a process version may use."""
         versions = self._credentials.versions(environment, connection.credentials)
+        is_shared = may_share and connection.spec.is_shared
         key = (
             environment,
             connection.name,
             connection.connector.build,
             versions,
             self._credentials.local_fingerprint(connection.credentials),
-            "" if connection.spec.is_shared else version,
+            "" if is_shared else version,
         )
         alike, settings = self._owned.setdefault(key, []), connection.config.all_values()
         for owned in alike:
@@ -86,7 +90,7 @@ class ConnectionClients:
                 return owned
         self._secrets[environment, connection.name] = connection.credentials
         slots = self.pools.slots(environment, connection)
-        alike.append(OwnedClient(environment, connection, versions, slots))
+        alike.append(OwnedClient(environment, connection, versions, slots, is_shared))
         return alike[-1]
 
     def expiries(self) -> dict[tuple[str, ...], float]:
@@ -110,7 +114,7 @@ class ConnectionClients:
 
     def _is_over(self, owned: OwnedClient, now_s: float) -> bool:
         connection = owned.connection
-        if now_s - owned.used_at_s >= (_IDLE_S if connection.spec.is_shared else _UNSHARED_IDLE_S):
+        if now_s - owned.used_at_s >= (_IDLE_S if owned.is_shared else _UNSHARED_IDLE_S):
             return True
         return bool(owned.versions) and owned.versions != self._credentials.versions(
             owned.environment, connection.credentials

@@ -18,6 +18,8 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _SERVER_SHARE_MIN: Final = 4
 """A worker may open this many sessions to a server without waiting for the leader."""
+_UNGRANTED_OVERFLOW: Final = 16
+"""The sessions to a server that may exceed its pools while no leader grants shares."""
 _PROCESSES_MAX: Final = 20
 _PEAKS_KEPT: Final = 4
 
@@ -55,7 +57,7 @@ class ConnectionPools:
         """The epoch of the leader that sent the latest grants; 0 outside a cluster."""
 
     def slots(self, environment: str, connection: Connection) -> SlotPool | None:
-        """Return the slots of a connection, or None if it has no `pool`."""
+        """Return the slots of a connection, or None if it has no limit."""
         key = _key_of(environment, connection)
         if key is None:
             return None
@@ -105,7 +107,8 @@ class ConnectionPools:
             if key.sessions_max and pool.share is not None and self._epoch:
                 pool.slots.resize(pool.share.granted)
         for server, share in self._servers.values():
-            granted = share.granted if self._epoch else sum(each.size for each in server.pools)
+            ungranted = sum(each.size for each in server.pools) + _UNGRANTED_OVERFLOW
+            granted = share.granted if self._epoch else ungranted
             if (size := max(_SERVER_SHARE_MIN, granted)) != server.size:
                 server.size = size
                 server.pools[0].resize(server.pools[0].size)
@@ -131,11 +134,13 @@ class ConnectionPools:
                     epoch=self._epoch,
                 )
             share, peak = shares[pool.share.holder], max(pool.peaks)
-            share.most += key.size
+            overflow = slots.overflow_demand
+            most = key.size + overflow + bool(overflow)  # Overflow leaves the last slot free.
+            share.most += most
             share.open += max(slots.sessions, slots.in_use)
             # An active pool also wants its reserve. A server's idle sessions save new logins.
             idle = slots.sessions if key.server else 0
-            share.wanted += min(key.size, peak + 1 if peak else idle)
+            share.wanted += min(most, peak + 1 if peak else idle)
         return report
 
 
@@ -144,10 +149,12 @@ def _key_of(environment: str, connection: Connection) -> _Key | None:
     # An extension may give either field another meaning.
     size = config.anything("pool") if config.has("pool") else None
     if type(size) is not int or size < 1:
-        return None
+        size = 0
     if config.has("sessions_max") and spec.fields["sessions_max"] == SESSIONS_MAX:
         total = config.integer("sessions_max")
-        return _Key(environment, connection.name, min(size, total), total, "")
+        return _Key(environment, connection.name, min(size or total, total), total, "")
+    if not size:
+        return None
     server = spec.server(config) if spec.server else ""
     return _Key(environment, connection.name, size, 0, server)
 

@@ -12,10 +12,11 @@ from typing import Any, Final
 from molecule.component.contract import Connector, Reply
 from molecule.connectors.support.pools import callers
 from molecule.connectors.support.pools.callers import Caller
-from molecule.connectors.support.pools.slots import SlotPool
+from molecule.connectors.support.pools.slots import PooledClient, SlotPool
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.failures import Failure
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 from molecule.worker.runtime import library_loader, session_state
 from molecule.worker.runtime.connection_clients import ConnectionClients, OwnedClient
@@ -34,6 +35,8 @@ class _Use:
     has_ended: bool = False
 
 
+_WAITING_PIN_S: Final = 300.0
+"""How long a waiting execution keeps its sessions. An idle client closes after the same time."""
 _USE: Final[ContextVar[_Use | None]] = ContextVar("use", default=None)
 
 
@@ -51,7 +54,7 @@ class OpenedProcess:
     """The back-offs of all processes, which share the accounts behind their connections."""
     clients: ConnectionClients = field(default_factory=ConnectionClients)
     _backoffs: dict[tuple[tuple[str, ...], bool], LoginBackoff | None] = field(default_factory=dict)
-    _owned: dict[str, OwnedClient] = field(default_factory=dict)
+    _owned: dict[tuple[str, bool], OwnedClient] = field(default_factory=dict)
     _stateful_steps: frozenset[str] | None = None
     users: int = 0
     """The number of executions and triggers that are using it."""
@@ -72,6 +75,14 @@ class OpenedProcess:
             for owned in use.clients:
                 owned.users -= 1
                 owned.used_at_s = time.monotonic()
+
+    def keep_sessions(self, state: ExecutionState) -> None:
+        """Keep the current attempt's pinned sessions, if its execution continues from `state`."""
+        use, definition = _USE.get(), self.process.definition
+        continues = state in (ExecutionState.WAITING, ExecutionState.PENDING)
+        if continues and use is not None and definition.options.pool_scope == "process":
+            for slots in use.pinned:
+                slots.extend_pin(definition.name, _WAITING_PIN_S)
 
     def redactors_of(self, step: StepNode) -> list[Redactor]:
         """Return a redactor for the secrets of each of the step's connections."""
@@ -108,13 +119,21 @@ class OpenedProcess:
     def caller(self, step: StepNode) -> Caller:
         """Return the identity under which a step waits for its connection's pool."""
         definition = self.process.definition
-        return Caller(definition.name, step.path, definition.trigger.listening is not None)
+        return Caller(
+            definition.name,
+            step.path,
+            is_interactive=definition.trigger.listening is not None,
+            may_overflow=definition.options.pool_scope == "process",
+        )
 
-    def _own(self, connection: str) -> OwnedClient:
-        process, owned = self.process, self._owned.get(connection)
+    def _own(self, connection: str, *, may_share: bool = True) -> OwnedClient:
+        process, owned = self.process, self._owned.get((connection, may_share))
         if owned is None or owned.is_closed:
-            owned = self._owned[connection] = self.clients.get(
-                process.environment.name, process.connections[connection], version=process.version
+            owned = self._owned[connection, may_share] = self.clients.get(
+                process.environment.name,
+                process.connections[connection],
+                version=process.version,
+                may_share=may_share,
             )
         use = _USE.get()
         if use is None or use.has_ended:
@@ -169,6 +188,11 @@ class OpenedProcess:
         if connection is None:
             return None
         owned = self._own(connection)
+        if callers.overflows(owned.slots):
+            shared = await owned.open(partial(self.new_client, connection))
+            if not isinstance(shared, PooledClient):
+                # This client enforces `pool` itself, so the call would wait within its timeout.
+                owned = self._own(connection, may_share=False)
         if (client := owned.client) is None:
             return await owned.open(partial(self.new_client, connection))
         await self._check_outbound(connection)

@@ -2,9 +2,11 @@
 
 A write can leave a temporary table, a setting or a generated ID in its session. That matters only
 if the write or a later step runs statements that the user wrote. A query can leave a setting or a
-lock too, but one whose rows go on to another system must not hold a session meanwhile.
+lock too. With `pool_scope: connection`, a query whose rows go on to another system holds no session
+meanwhile.
 """
 
+from collections import Counter
 from typing import Protocol, runtime_checkable
 
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
@@ -21,7 +23,7 @@ _DEPENDENT_PAIRS = frozenset({("generates", "reads"), ("generates", "writes")})
 
 def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
     """Return the paths of the steps after which the execution keeps its session."""
-    pinning = set()
+    pinning = _followed_steps(definition) if definition.options.pool_scope == "process" else set()
     later: dict[str | None, set[str]] = {}
     following: StepNode | None = None
     for step in reversed(list(definition.all_steps())):
@@ -33,6 +35,20 @@ def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
         others.add(own)
         following = step if step.connection else following
     return frozenset(pinning)
+
+
+def _followed_steps(definition: ProcessDefinition) -> set[str]:
+    """Return the paths of the steps that share their connection with a user's statement.
+
+    File order does not decide which step runs later, because of loops and compensation.
+    """
+    steps = list(definition.all_steps())
+    loops = (step for step in steps if step.type in ("foreach", "repeat"))
+    repeated = [step for loop in loops for step in loop.all_steps()]
+    uses = Counter(name for step in steps + repeated for name in step.connections)
+    stateful = {step.connection for step in steps if _declared(step) in ("reads", "writes")}
+    followed = {name for name, count in uses.items() if count > 1 and name in stateful}
+    return {step.path for step in steps if step.connection in followed}
 
 
 def _may_prepare(query: StepNode, following: StepNode) -> bool:

@@ -151,14 +151,66 @@ async def test_an_execution_keeps_its_session_beside_another_process(
         {"db": ("sql", postgresql.settings(pool=1))},
         {"name": "first"},
     )
+    assert await beside_another_process(load, monkeypatch) == [{"id": 1}]
+
+
+async def beside_another_process(load, monkeypatch):
+    """Return the result of an execution before each of whose requests an API uses the pool."""
     perform, others = RequestSender.perform, []
 
     async def interfere(*arguments):
         client = await load.packages.opened.client("db")
         with acting_as(Caller("api", is_interactive=True)):
             others.extend(await query(client, PID))
+        load.now_ms += 3_600_000  # The next attempt starts after any wait.
         return await perform(*arguments)
 
     monkeypatch.setattr(RequestSender, "perform", interfere)
-    assert (await load.outcome()).values == [{"id": 1}]
-    assert others
+    outcome = await load.outcome()
+    assert (outcome.state, bool(others)) == ("COMPLETED", True)
+    return outcome.values
+
+
+LOCK = "{id: lock, type: sql.query, connection: db, statement: SELECT pg_try_advisory_lock(9)}"
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        LOCK,
+        "{id: inner, type: call, process: inner}",
+        LOCK + ", {id: pause, type: wait, for: 1m}",
+    ],
+    ids=["query", "called", "wait"],
+)
+async def test_in_version_1_the_state_of_a_query_reaches_a_later_write(
+    postgresql, first, monkeypatch
+):
+    await postgresql.run(
+        "DROP TABLE IF EXISTS notes",
+        "CREATE TABLE notes (n int, had_lock bool DEFAULT pg_advisory_unlock(9))",
+    )
+    inner = f"molecule: 1\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{LOCK}]"
+    load = Load(
+        f"""steps: [{first}, {{id: row, type: map, to: {{n: "1"}}}},
+        {{id: write, type: sql.insert, connection: db, table: notes}}]""",
+        {"db": ("sql", postgresql.settings(pool=1))},
+        files={"processes/inner.yaml": inner},
+        language=1,
+    )
+    await beside_another_process(load, monkeypatch)
+    async with opened(postgresql.settings()) as client:
+        assert await query(client, "SELECT * FROM notes") == [{"n": 1, "had_lock": True}]
+
+
+async def test_overflowing_calls_have_sessions_at_the_same_time(postgresql):
+    together = asyncio.Barrier(6)
+
+    async def call(client, process):
+        with acting_as(Caller(process, "ask", may_overflow=True)):
+            async with client.write_transaction(a_call()) as connection:
+                await together.wait()
+                return (await connection.exec_driver_sql(PID)).scalar()
+
+    async with opened(postgresql.settings(pool=3)) as client, asyncio.timeout(60):
+        assert len(set(await asyncio.gather(*(call(client, name) for name in "ab" * 6)))) == 6

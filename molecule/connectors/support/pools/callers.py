@@ -13,10 +13,12 @@ class Caller(NamedTuple):
     step: str = ""
     is_interactive: bool = False
     """Whether the process answers requests, so that a client waits for this call."""
+    may_overflow: bool = False
+    """Whether the process may make `pool` calls at once, however many the others make."""
 
 
-_CURRENT: Final[ContextVar[tuple[Caller, object]]] = ContextVar("caller")
-_ANONYMOUS: Final = (Caller(), None)
+_CURRENT: Final[ContextVar[tuple[Caller, object, bool]]] = ContextVar("caller")
+_ANONYMOUS: Final = (Caller(), None, False)
 
 
 def current() -> Caller:
@@ -29,11 +31,18 @@ def has_slot_in(pool: object) -> bool:
     return _CURRENT.get(_ANONYMOUS)[1] is pool
 
 
+def overflows(pool: object) -> bool:
+    """Return whether the current call has been admitted beyond a pool's size."""
+    return _CURRENT.get(_ANONYMOUS)[2] and has_slot_in(pool)
+
+
 @contextmanager
-def acting_as(caller: Caller, *, admitted_to: object = None) -> Iterator[None]:
+def acting_as(
+    caller: Caller, *, admitted_to: object = None, is_overflow: bool = False
+) -> Iterator[None]:
     """Set the caller for the block, and for the tasks that it starts."""
     previous = _CURRENT.get(_ANONYMOUS)
-    _CURRENT.set((caller, admitted_to))
+    _CURRENT.set((caller, admitted_to, is_overflow))
     try:
         yield
     finally:
