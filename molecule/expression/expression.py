@@ -281,13 +281,16 @@ def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Ne
 
     Raises `ExpressionError` if the combination is too long or too deep.
     """
+    inside = together(items, engine)
+    if inside.together is not None and not inside.has_lists:
+        return Nested(inside.together, field, inside, compiled=engine.to_python(inside.together))
     parts = []
     for name, item in items.items():
         call = "$list" if name.endswith("[]") else ""
         key = orjson.dumps(name.removesuffix("[]")).decode()
         parts.append(f"{key}: {call}(({item.source}\n))")
     program = engine.compile("{" + ", ".join(parts) + "}")
-    return Nested(program, field, together(items, engine), compiled=engine.to_python(program))
+    return Nested(program, field, inside, compiled=engine.to_python(program))
 
 
 def data_error(message: str, *, field: str = "", **details: object) -> StepError:

@@ -10,6 +10,7 @@ node. A target that stops or starts for all nodes at once therefore changes no p
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import chain, tee
 from typing import Final, NamedTuple
 
 from molecule.cluster.commands import VERSION
@@ -234,6 +235,9 @@ class ConnectionHealth:
         if not self._evidence:
             self._displaced.clear()
             return
+        avoided = {name for node in state.nodes.values() for name in node.unreachable_connections}
+        if not avoided and not self._displaced:
+            return
         running = trigger_placement.count_by_node(state)
         for held in (each for node in sorted(triggers) for each in triggers[node]):
             name = (held.environment, ProcessName(held.process))
@@ -241,6 +245,8 @@ class ConnectionHealth:
             if trigger is None or trigger.token != held.token or not held.health.connection:
                 continue
             source = f"{held.environment}/{held.health.connection}"
+            if source not in avoided and name not in self._displaced:
+                continue
             usable = [
                 node
                 for node in state.nodes.values()
@@ -287,20 +293,25 @@ def _key(connection: str) -> tuple[str, str]:
     return environment, name
 
 
-def _versions(state: ClusterState, connection: str) -> list[Version]:
-    """Return the deployed and the running versions that use a connection."""
+def _versions(state: ClusterState, connection: str) -> Iterator[Version]:
+    """Yield the deployed and then the running versions that use a connection."""
     environment, name = _key(connection)
-    versions = {
-        each.version: state.versions[each.process, each.version]
-        for each in state.deployed_in(environment)
-    }
-    for node in state.nodes.values():
-        for execution in map(state.executions.__getitem__, node.held):
-            if execution.environment == environment and execution.version not in versions:
-                versions[execution.version] = run_queues.version_of(state, execution)
-    return [
-        each for each in versions.values() if any(gate.connection == name for gate in each.gates)
-    ]
+    deployed = (
+        state.versions[each.process, each.version]
+        for each in state.deployments.values()
+        if each.environment == environment and not each.is_deleted
+    )
+    running = (
+        run_queues.version_of(state, execution)
+        for node in state.nodes.values()
+        for execution in map(state.executions.__getitem__, node.held)
+        if execution.environment == environment
+    )
+    seen = set()
+    for version in chain(deployed, running):
+        if version.id not in seen and any(gate.connection == name for gate in version.gates):
+            seen.add(version.id)
+            yield version
 
 
 def _users(state: ClusterState, connection: str) -> dict[NodeId, Version]:
@@ -310,8 +321,8 @@ def _users(state: ClusterState, connection: str) -> dict[NodeId, Version]:
     """
     if (key := _key(connection)) not in state.connections:
         return {}
-    users, versions = {}, _versions(state, connection)
-    for name, node in sorted(state.nodes.items()):
+    users, copies = {}, tee(_versions(state, connection), len(state.nodes))
+    for (name, node), versions in zip(sorted(state.nodes.items()), copies, strict=True):
         if node.is_schedulable or connection in node.unreachable_connections:
             fitting = (each for each in versions if placement.fits(state, key[0], each, node))
             if (version := next(fitting, None)) is not None:

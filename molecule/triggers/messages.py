@@ -216,7 +216,7 @@ class Intake:
 
         Acknowledge the messages after this call returns.
         """
-        parsed = await asyncio.to_thread(self._documents, messages)
+        parsed = await asyncio.to_thread(self._documents, messages) if messages else []
         log_warnings(context, self._warnings, self._trigger)
         entries: list[_Entry] = []
         time_slicer = TimeSlicer()

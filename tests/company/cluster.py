@@ -71,33 +71,30 @@ class Company(BenchCluster):
     async def until_triggers_run(self, *, without: str | None = None) -> None:
         """Wait until every trigger listens or runs, on a node other than `without`."""
         deadline_s = time.monotonic() + _TRIGGERS_WITHIN_S
-        while True:
+        node = next(node for node in self.nodes if node != without)
+        absent = {name for name, each in self.processes.items() if each.kind != Kind.LOAD}
+        query: dict[str, str] = {}
+        # Listing the triggers competes with starting them, so only one page is polled at a time.
+        while absent:
             try:
-                states = await self._stopped_triggers(without)
+                page = await self.send("GET", node, "/triggers", limit="250", **query)
+                stopped = _stopped(page["items"], without)
             except (Disturbed, httpx2.TransportError) as error:
-                states = Counter([repr(error)])
-            if not states:
-                return
+                stopped = Counter([repr(error)])
             if time.monotonic() > deadline_s:
                 raise Disturbed(
-                    f"triggers do not run after {_TRIGGERS_WITHIN_S:g} s: {states.most_common(5)}"
+                    f"{len(absent)} triggers are not known to run after {_TRIGGERS_WITHIN_S:g} s: "
+                    f"{stopped.most_common(5)}"
                 )
-            # Listing the triggers competes with starting them.
-            await asyncio.sleep(max(0.25, len(self.processes) / 4_000))
+            if stopped:
+                await asyncio.sleep(max(0.25, len(self.processes) / 4_000))
+                continue
+            absent -= {trigger["process"] for trigger in page["items"]}
+            query = {"cursor": page["next"]} if page["next"] else {}
 
     async def triggers_by_node(self) -> Counter[str]:
         triggers = await self._all_pages(await self.leader(), "/triggers")
         return Counter(trigger["node"] for trigger in triggers if trigger["node"])
-
-    async def _stopped_triggers(self, without: str | None) -> Counter[str]:
-        states = {name: "absent" for name, each in self.processes.items() if each.kind != Kind.LOAD}
-        node = next(node for node in self.nodes if node != without)
-        for trigger in await self._all_pages(node, "/triggers"):
-            if trigger["state"] in ("running", "listening") and trigger["node"] != without:
-                states.pop(trigger["process"], None)
-            else:
-                states[trigger["process"]] = f"{trigger['state']} {trigger['last_error']}".strip()
-        return Counter(states.values())
 
     async def _all_pages(self, node: str, path: str) -> list[Any]:
         page = await self.send("GET", node, path)
@@ -121,6 +118,14 @@ class Company(BenchCluster):
                 error = response.json().get("error")
                 failures[item["id"]] = f"{item['process']} is {state}: {error}"
         return failures
+
+
+def _stopped(triggers: Iterable[Any], without: str | None) -> Counter[str]:
+    return Counter(
+        f"{trigger['state']} {trigger['last_error']}".strip()
+        for trigger in triggers
+        if trigger["state"] not in ("running", "listening") or trigger["node"] == without
+    )
 
 
 @contextlib.asynccontextmanager

@@ -7,6 +7,7 @@ disabled, because it would flush buffered messages long after the fencing check.
 import asyncio
 import contextlib
 import ssl
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -30,11 +31,12 @@ from molecule.connectors.support.target_errors import (
 )
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
+from molecule.support.single_flight import SingleFlight
 
 if TYPE_CHECKING:
     from nats.aio.client import Client
     from nats.aio.msg import Msg
-    from nats.js.api import PubAck
+    from nats.js.api import PubAck, StreamInfo
 
 _CONNECT_TIMEOUT_S: Final = 5
 """The timeout per server. The call's timeout limits the total."""
@@ -103,6 +105,8 @@ class Nats:
         self._pending: set[_PendingPublish] = set()
         self._public_nkey: str | None = None
         self._liveness = LivenessCheck()
+        self.stream_infos: dict[str, SingleFlight[StreamInfo]] = defaultdict(SingleFlight)
+        """The reads of each stream's state, which its idle triggers share."""
         self._is_open = False
         if settings.optional_text("credentials") and (
             settings.optional_text("user") or settings.optional_text("password")

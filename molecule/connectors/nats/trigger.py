@@ -7,10 +7,12 @@ redeliver them late and out of order.
 Invariant: a message is acknowledged only after it is an execution or a dead letter.
 """
 
+import asyncio
 import base64
 import contextlib
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
@@ -34,6 +36,10 @@ _BATCH_SIZE: Final = 100
 _UNACKNOWLEDGED_MAX: Final = 10_000
 """The server's default is one full batch, which would stall a successor until redelivery."""
 _WAIT_S: Final = 2.0
+_ALIGNMENT_S: Final = 0.5
+"""Fetches end at multiples of this time, so that idle triggers send their requests together."""
+_IDLE_POLLS_MAX: Final = 15
+"""While a stream is unchanged, this many polls in a row do not read the consumer's state."""
 _RESPONSE_TIMEOUT_S: Final = 10.0
 _ACK_WAIT_S: Final = 30.0
 """Time after which the server redelivers an unacknowledged message."""
@@ -98,10 +104,18 @@ class NatsStream:
             delivered = await self._submit_unacknowledged(context, streams, consumer, id_prefix)
             position = consumer.delivered.stream_seq if consumer.delivered else 0
             subscription = await streams.pull_subscribe_bind(group, stream)
+            infos, read_info = client.stream_infos[stream], partial(streams.stream_info, stream)
+            idle_polls_left = 0
             try:
                 while True:
+                    outdated = infos.started
                     batch = await self._fetch(connection, subscription)
-                    info = await streams.stream_info(stream)
+                    # Query the server, because a hung server looks the same as an idle stream.
+                    info = await (read_info() if batch else infos.get(read_info, after=outdated))
+                    if not batch and idle_polls_left and info.state.last_seq == position:
+                        idle_polls_left -= 1
+                        await context.wait(0)
+                        continue
                     position = self._check_gap(context, info, position, batch)
                     delivered += len(batch)
                     if batch and batch[-1].metadata.sequence.consumer != delivered:
@@ -117,9 +131,9 @@ class NatsStream:
                     is_cumulative = consumer.config.ack_policy == "all"
                     for message in batch[-1:] if is_cumulative else batch:
                         await message.ack()
-                    # Query the server, because a hung server looks the same as an idle stream.
                     lag = (await streams.consumer_info(stream, group)).num_pending or 0
                     context.report_lag(lag)
+                    idle_polls_left = 0 if lag else _IDLE_POLLS_MAX
                     if not batch and not lag:
                         position = info.state.last_seq  # The rest has other subjects.
                     await context.wait(0)
@@ -218,8 +232,9 @@ class NatsStream:
     async def _fetch(
         self, connection: "Client", subscription: "JetStreamContext.PullSubscription"
     ) -> Sequence["Msg"]:
+        wait_s = _WAIT_S - asyncio.get_running_loop().time() % _ALIGNMENT_S
         try:
-            return await subscription.fetch(self._intake.fetch_size(_BATCH_SIZE), timeout=_WAIT_S)
+            return await subscription.fetch(self._intake.fetch_size(_BATCH_SIZE), timeout=wait_s)
         except TimeoutError:
             if not connection.is_connected:
                 raise

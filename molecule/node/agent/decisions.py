@@ -8,6 +8,7 @@ highest epoch seen so far, and is never shortened.
 """
 
 from collections import OrderedDict
+from typing import Final
 
 from molecule.config import Limits
 from molecule.model.runtime.workloads import Workload
@@ -23,6 +24,9 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _NOT_RUN = "its worker does not run it"
+
+_LATE_RENEWAL_PART: Final = 10
+"""A renewal in the last tenth of a lease may not reach the workers in time."""
 
 
 class AgentCore:
@@ -45,6 +49,8 @@ class AgentCore:
         """
         self.epoch = 0
         self.lease_until_us = 0
+        self._lapse_suspected_until_us = 0
+        """Until when a death may be due to a late renewal. The supervisor reports it afterwards."""
         self._last_reply = p.HeartbeatReply()
         """The latest accepted heartbeat reply."""
         self.cluster_time_ms = 0
@@ -153,6 +159,8 @@ class AgentCore:
         # a change.
         until = sent_us + min(reply.lease_ms * 1000, self.lease_us)
         if until > self.lease_until_us:
+            if 0 < self.lease_until_us <= now_us + self.lease_us // _LATE_RENEWAL_PART:
+                self._lapse_suspected_until_us = now_us + self.lease_us
             self.lease_until_us = until
             lease = assignments.lease_message(until, self.cluster_time_ms, self._last_reply)
             out.to_workers += [(slot.worker, lease) for slot in self.pool if slot.ready]
@@ -414,7 +422,7 @@ class AgentCore:
         slot = self.pool.get(worker)
         if slot is None or slot.is_leaving:
             return False
-        has_lease = now_us < self.lease_until_us
+        has_lease = self._lapse_suspected_until_us <= now_us < self.lease_until_us
         if is_starved and (by_lease or slot.cause == "silent"):
             is_in_step = any(self.held[name].running_step for name in slot.executions)
             return not slot.is_shared and is_in_step and was_busy and has_lease

@@ -183,8 +183,10 @@ class Agent:
     def worker_ready(self, worker: str) -> None:
         """Notify the agent that a worker has opened its stream."""
         slot, pid = self.core.pool.get(worker), self._supervisor.pids.get(worker)
-        if self._processes and slot and pid and slot.workload is not Workload.INTERACTIVE:
-            self._processes.lower_priority(pid)
+        if self._processes and slot and pid:
+            self._processes.lower_priority(
+                pid, is_interactive=slot.workload is Workload.INTERACTIVE
+            )
         self.perform(self.core.worker_ready(worker, now_us=boottime_us()))
 
     def request_worker(self) -> None:

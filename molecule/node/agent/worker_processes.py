@@ -9,7 +9,9 @@ from typing import Final
 from molecule.node.agent import machine_capacity
 from molecule.support import lease_watchdog
 
-_BACKGROUND_NICENESS: Final = 5
+_INTERACTIVE_NICENESS: Final = 4
+"""All workers yield to the node process, because its delays cause elections and expired leases."""
+_BACKGROUND_NICENESS: Final = 8
 
 
 class WorkerProcesses:
@@ -36,10 +38,11 @@ class WorkerProcesses:
             return False
         return True
 
-    def lower_priority(self, pid: int) -> None:
-        """Let a worker's threads, and the processes that they start, yield to interactive work."""
+    def lower_priority(self, pid: int, *, is_interactive: bool) -> None:
+        """Lower the priority of a worker's threads, and of the processes that they start."""
+        added = _INTERACTIVE_NICENESS if is_interactive else _BACKGROUND_NICENESS
         with contextlib.suppress(OSError):
-            niceness = os.getpriority(os.PRIO_PROCESS, pid) + _BACKGROUND_NICENESS
+            niceness = os.getpriority(os.PRIO_PROCESS, pid) + added
             for thread in Path(f"/proc/{pid}/task").iterdir():
                 os.setpriority(os.PRIO_PROCESS, int(thread.name), niceness)
 

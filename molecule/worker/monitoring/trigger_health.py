@@ -22,19 +22,22 @@ class TriggerHealthTracker:
         """Whether anything failed in the current poll."""
         self._last: BaseException | None = None
         self._on_change: Callable[[], None] | None = None
+        self._on_poll: Callable[[], None] | None = None
 
     @contextmanager
-    def observed_by(self, on_change: Callable[[], None]) -> Iterator[None]:
-        """Call `on_change` whenever the health changes during the block."""
-        self._on_change = on_change
+    def observed_by(
+        self, on_change: Callable[[], None], on_poll: Callable[[], None]
+    ) -> Iterator[None]:
+        """Call `on_change` at each change, or `on_poll` if only the times of polls advance."""
+        self._on_change, self._on_poll = on_change, on_poll
         try:
             yield
         finally:
-            self._on_change = None
+            self._on_change = self._on_poll = None
 
-    def _edit(self) -> w.TriggerHealth:
-        if self._on_change is not None:
-            self._on_change()
+    def _edit(self, *, is_routine: bool = False) -> w.TriggerHealth:
+        if (notify := self._on_poll if is_routine else self._on_change) is not None:
+            notify()
         return self._health
 
     def record_source(self, connection: str) -> None:
@@ -43,8 +46,10 @@ class TriggerHealthTracker:
 
     def record_success(self, *, now_ms: int) -> None:
         """Record a success, such as an accepted submission."""
-        self._edit().succeeded_at_ms = now_ms
-        self._edit().failures = 0
+        health = self._edit(
+            is_routine=bool(self._health.succeeded_at_ms and not self._health.failures)
+        )
+        health.succeeded_at_ms, health.failures = now_ms, 0
 
     def end_poll(self, *, now_ms: int) -> None:
         """End a poll, which counts as a success unless something failed in it."""
@@ -54,7 +59,7 @@ class TriggerHealthTracker:
 
     def expect_poll(self, *, at_ms: int) -> None:
         """Record from when on the trigger owes progress; 0 means from its assignment."""
-        self._edit().poll_due_at_ms = at_ms
+        self._edit(is_routine=bool(at_ms)).poll_due_at_ms = at_ms
 
     def record_progress(self, *, now_ms: int) -> None:
         """Record that a long poll is still advancing."""
@@ -107,6 +112,8 @@ class TriggerHealthTracker:
 
     def record_lag(self, messages: int, *, now_ms: int) -> None:
         """Record the number of messages waiting at the source."""
+        if self._health.HasField("lag") and self._health.lag == messages:
+            return
         self._edit().lag = messages
         self._edit().lags_since_ms = (self._health.lags_since_ms or now_ms) if messages else 0
 

@@ -1,6 +1,8 @@
 """Start and stop the triggers of this worker, and collect their health."""
 
 import asyncio
+import math
+from itertools import islice
 from typing import Final
 
 from molecule.wire.v1 import worker_pb2 as w
@@ -13,6 +15,9 @@ the node process must keep answering its peers.
 """
 _START_PAUSE_S: Final = 0.001
 """The time left to other work between two starts, each of which compiles a process."""
+_POLLS_PER_REPORT_MIN: Final = 8
+_REPORTS_PER_ROUND: Final = 20
+"""The routine polls of all triggers are spread over this many reports, or at most ten seconds."""
 
 
 class TriggerHost:
@@ -25,6 +30,8 @@ class TriggerHost:
         self._submitting = asyncio.Semaphore(_SUBMITTING_MAX)
         self._changed: dict[TriggerRunner, None] = {}
         """The triggers whose health has changed since the last report."""
+        self._polled: dict[TriggerRunner, None] = {}
+        """The triggers with unreported routine polls, oldest first."""
 
     def start(self, order: w.RunTrigger, group: asyncio.TaskGroup) -> None:
         """Run a trigger in `group`, first stopping one with an older fencing token."""
@@ -46,7 +53,9 @@ class TriggerHost:
         async with self._starting:
             await asyncio.sleep(_START_PAUSE_S)
         self._changed[runner] = None
-        with runner.health.observed_by(lambda: self._changed.setdefault(runner)):
+        with runner.health.observed_by(
+            lambda: self._changed.setdefault(runner), lambda: self._polled.setdefault(runner)
+        ):
             await runner.run()
 
     def stop(self, order: w.StopTrigger) -> None:
@@ -58,8 +67,12 @@ class TriggerHost:
             current[1].cancel()
 
     def take_statuses(self) -> list[w.TriggerStatus]:
-        """Return the health of the triggers that have started or changed since the last call."""
+        """Return the health of the triggers that have started or changed, and some others."""
         changed, self._changed = self._changed, {}
+        count = max(_POLLS_PER_REPORT_MIN, math.ceil(len(self._running) / _REPORTS_PER_ROUND))
+        changed.update(dict.fromkeys(islice(self._polled, count)))
+        for runner in changed:
+            self._polled.pop(runner, None)
         return [
             w.TriggerStatus(
                 environment=runner.environment,

@@ -5,16 +5,15 @@ listing therefore includes all of the trigger's own moves, exactly like a slow l
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from molecule.connectors.file.path_style import PathStyle
 from molecule.connectors.file.watch.folder_scanner import FileVersion, WatchedFolder
 from molecule.connectors.file.watch.pattern_index import PatternIndex
+from molecule.support.single_flight import SingleFlight
 from molecule.triggers.messages import TimeSlicer
-
-_T = TypeVar("_T")
 
 
 class Listing(NamedTuple):
@@ -24,43 +23,14 @@ class Listing(NamedTuple):
     finished_ms: int
 
 
-class _SingleFlight(Generic[_T]):
-    """Runs one read at a time, and shares its result or error.
-
-    The read runs in a caller's task, with that caller's client. If the caller is cancelled, the
-    next one reads instead.
-    """
-
-    def __init__(self) -> None:
-        self.started = 0
-        self._latest: tuple[int, _T | Exception] | None = None
-        self._lock = asyncio.Lock()
-
-    async def get(self, read: Callable[[], Awaitable[_T]], *, after: int) -> _T:
-        """Return the outcome of a read that was not among the first `after` to start."""
-        async with self._lock:
-            if self._latest is None or self._latest[0] <= after:
-                self.started += 1
-                try:
-                    self._latest = (self.started, await read())
-                except Exception as error:
-                    # Otherwise, each trigger in turn would wait for an unreachable server.
-                    self._latest = (self.started, error)
-                    raise
-            outcome = self._latest[1]
-        if isinstance(outcome, Exception):
-            raise outcome.with_traceback(None)
-        return outcome
-
-
 class SharedListing:
     """The listings of one folder, and the patterns of the triggers that watch it."""
 
     def __init__(self, paths: PathStyle) -> None:
         self.patterns = PatternIndex()
         self._paths = paths
-        self._files = _SingleFlight[Listing]()
-        self._hidden: dict[str, _SingleFlight[list[str]]] = {}
+        self._files = SingleFlight[Listing]()
+        self._hidden: dict[str, SingleFlight[list[str]]] = {}
 
     @property
     def started(self) -> int:
@@ -89,7 +59,7 @@ class SharedListing:
 
     async def hidden_names(self, folder: WatchedFolder, prefix: str) -> list[str]:
         """Return the names with a prefix, from a listing that starts after this call."""
-        reads = self._hidden.setdefault(prefix, _SingleFlight())
+        reads = self._hidden.setdefault(prefix, SingleFlight())
         return await reads.get(lambda: folder.hidden_names(prefix), after=reads.started)
 
 

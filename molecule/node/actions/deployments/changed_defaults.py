@@ -31,7 +31,9 @@ async def reissue_pinned(
         package = package_marks.reissue(built.package)
         version = package_marks.version_of(package)
         if (process, version) in state.versions or (
-            stored is not None and package_marks.is_pinned(await sources.package(stored))
+            stored is not None
+            and feature_gates.was_stored_by_release_0_5(state, stored)
+            and package_marks.is_pinned(await sources.package(stored))
         ):
             built.package, built.version = package, version
 

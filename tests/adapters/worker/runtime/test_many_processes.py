@@ -136,6 +136,11 @@ async def test_triggers_start_in_turn_keep_their_packages_and_report_only_change
         assert node.submissions == 3
         host._running["dev", "p3"][0].report_lag(7)
         assert [(one.process, one.health.lag) for one in host.take_statuses()] == [("p3", 7)]
+        for runner, _ in host._running.values():
+            runner.health.expect_poll(at_ms=5)
+        host._running["dev", "p9"][0].health.record_failure(OSError(), "refused", now_ms=6)
+        reports = [[one.process for one in host.take_statuses()] for _ in range(3)]
+        assert reports == [["p9", *list(versions)[:8]], ["p8"], []]
         for name in versions:
             host.stop(w.StopTrigger(environment="dev", process=name))
     with pytest.raises(NotFound):

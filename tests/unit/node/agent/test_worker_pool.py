@@ -217,3 +217,15 @@ def test_a_partial_status_does_not_end_other_executions() -> None:
     agent.worker_status("w1", running("e1"), now_us=3)
     one = w.WorkerStatus(running=[w.WorkerStatus.Running(execution="e2", token=2, step="s")])
     assert agent.worker_status("w1", one, now_us=4).groups == []
+
+
+def test_a_death_that_is_reported_after_a_late_renewal_is_not_blamed_on_the_executions() -> None:
+    agent = an_agent()
+    agent.handle_leader_message(a_run("e1"), now_us=1)
+
+    def is_blamed_after_renewal(at_us: int) -> bool:
+        agent.handle_leader_message(a_reply(beat(agent, at_us)), now_us=at_us)
+        return agent.is_at_fault("w1", by_lease=True, is_starved=False, now_us=at_us + 1)
+
+    blamed = [is_blamed_after_renewal(int(LEASE_US * at)) for at in (0.1, 1.2, 1.7, 2.3)]
+    assert blamed == [True, False, False, True]
