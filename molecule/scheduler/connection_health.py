@@ -8,9 +8,8 @@ node. A target that stops or starts for all nodes at once therefore changes no p
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, tee
 from typing import Final, NamedTuple
 
 from molecule.cluster.commands import VERSION
@@ -32,6 +31,7 @@ _SUCCESSES_TO_RETURN: Final = 2
 """The consecutive successful tests that end a first avoidance. Each relapse doubles the number."""
 _DOUBLINGS_MAX: Final = 3
 _RELAPSE_MS: Final = 60_000
+_DEPLOYMENTS_PER_REUSED_S: Final = 500
 TESTS_PER_NODE_MAX: Final = 24
 
 
@@ -76,6 +76,7 @@ class ConnectionHealth:
         self._running = Counter[NodeId]()
         self._displaced: dict[DeploymentName, NodeId] = {}
         """The node to which each moved trigger returns."""
+        self._versions: dict[str, tuple[int, list[Version]]] = {}
 
     def record_suspicion(self, node: Node, connection: str, *, now_ms: int) -> None:
         """Record that a node currently fails to reach a connection."""
@@ -121,7 +122,8 @@ class ConnectionHealth:
 
     def _review(self, state: ClusterState, connection: str, now_ms: int) -> Iterator[DueTest]:
         """Settle or forget the suspicions about a connection, and yield its due tests."""
-        users = _users(state, connection) if self._is_enabled else {}
+        versions = self._recent_versions(state, connection, now_ms)
+        users = _users(state, connection, versions) if self._is_enabled else {}
         tested = {name: self._evidence_of(state.nodes[name], connection) for name in users}
         by_node = self._evidence[connection]
         for name in by_node.keys() - users.keys():
@@ -154,7 +156,16 @@ class ConnectionHealth:
             for each in tested.values()
         )
         if not is_needed and all(now_ms >= each.suspected_until_ms for each in by_node.values()):
-            del self._evidence[connection]
+            del self._evidence[connection], self._versions[connection]
+
+    def _recent_versions(self, state: ClusterState, connection: str, now_ms: int) -> list[Version]:
+        """Return the users of a connection. The longer a search takes, the longer it is reused."""
+        expires_ms, versions = self._versions.get(connection, (now_ms, []))
+        if now_ms >= expires_ms:
+            versions = _versions(state, connection)
+            reused_ms = len(state.deployments) // _DEPLOYMENTS_PER_REUSED_S * 1000
+            self._versions[connection] = (now_ms + reused_ms, versions)
+        return versions
 
     def record_test(self, test: DueTest, result: w.ConnectionTested, *, now_ms: int) -> None:
         """Record the result of a test. A node that could not run it proves nothing."""
@@ -192,7 +203,7 @@ class ConnectionHealth:
             environment, _ = _key(connection)
             moving = [
                 version.id
-                for version in _versions(state, connection)
+                for version in self._recent_versions(state, connection, now_ms)
                 if placement.avoided_connection(state, environment, version, node)
             ]
             routes.verdicts.add(connection=connection, moving_versions=moving)
@@ -293,36 +304,33 @@ def _key(connection: str) -> tuple[str, str]:
     return environment, name
 
 
-def _versions(state: ClusterState, connection: str) -> Iterator[Version]:
-    """Yield the deployed and then the running versions that use a connection."""
+def _versions(state: ClusterState, connection: str) -> list[Version]:
+    """Return the deployed and the running versions that use a connection."""
     environment, name = _key(connection)
-    deployed = (
-        state.versions[each.process, each.version]
-        for each in state.deployments.values()
-        if each.environment == environment and not each.is_deleted
-    )
-    running = (
-        run_queues.version_of(state, execution)
-        for node in state.nodes.values()
-        for execution in map(state.executions.__getitem__, node.held)
-        if execution.environment == environment
-    )
-    seen = set()
-    for version in chain(deployed, running):
-        if version.id not in seen and any(gate.connection == name for gate in version.gates):
-            seen.add(version.id)
-            yield version
+    versions = {
+        each.version: state.versions[each.process, each.version]
+        for each in state.deployed_in(environment)
+    }
+    for node in state.nodes.values():
+        for execution in map(state.executions.__getitem__, node.held):
+            if execution.environment == environment and execution.version not in versions:
+                versions[execution.version] = run_queues.version_of(state, execution)
+    return [
+        each for each in versions.values() if any(gate.connection == name for gate in each.gates)
+    ]
 
 
-def _users(state: ClusterState, connection: str) -> dict[NodeId, Version]:
+def _users(
+    state: ClusterState, connection: str, versions: Sequence[Version]
+) -> dict[NodeId, Version]:
     """Return the nodes that may use a connection, each with a version that it may run.
 
     No other node is tested, because a test gives it the connection's credentials.
     """
     if (key := _key(connection)) not in state.connections:
         return {}
-    users, copies = {}, tee(_versions(state, connection), len(state.nodes))
-    for (name, node), versions in zip(sorted(state.nodes.items()), copies, strict=True):
+    users = {}
+    for name, node in sorted(state.nodes.items()):
         if node.is_schedulable or connection in node.unreachable_connections:
             fitting = (each for each in versions if placement.fits(state, key[0], each, node))
             if (version := next(fitting, None)) is not None:

@@ -34,22 +34,23 @@ class RemoteFolder:
         """
         matches = _match_all if folder else self._matches
         async with self._login() as (login, timeout):
-            versions = {}
             try:
-                async for file in login.session.list_files(
-                    await login.resolve_folder(folder), matches
-                ):
-                    _extend_timeout(timeout)
-                    # Skip a file whose name cannot be requested, so that it does not block the
-                    # others.
-                    if file.is_file and is_safe_name(file.name):
-                        versions[file.name] = _to_version(file)
+                path = await login.resolve_folder(folder)
             except FileNotFoundError as error:
-                message = (
-                    f"the watched folder {folder or login.root} cannot be listed: {error.strerror}"
-                )
-                raise NotFound(message) from None
-            return versions
+                # Raising here would end the session, and most triggers have no marker folder.
+                missing = _cannot_list(folder, error)
+            else:
+                versions = {}
+                try:
+                    async for file in login.session.list_files(path, matches):
+                        _extend_timeout(timeout)
+                        # Skip a name that cannot be requested, so that it blocks no other file.
+                        if file.is_file and is_safe_name(file.name):
+                            versions[file.name] = _to_version(file)
+                except FileNotFoundError as error:
+                    raise _cannot_list(folder or login.root, error) from None
+                return versions
+        raise missing
 
     async def hidden_names(self, prefix: str) -> list[str]:
         """Return the names in the root that start with `prefix`."""
@@ -118,6 +119,10 @@ class RemoteFolder:
         except (ConnectionError, TimeoutError) as error:
             reason = error.strerror or "the request timed out"
             raise Unavailable(f"the watched folder cannot be reached: {reason}") from None
+
+
+def _cannot_list(folder: str, error: OSError) -> NotFound:
+    return NotFound(f"the watched folder {folder} cannot be listed: {error.strerror}")
 
 
 async def _stat_file(login: Login, name: str) -> FileInfo | None:

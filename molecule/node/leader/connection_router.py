@@ -15,6 +15,8 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _PAUSE_S: Final = 0.1
+_PAUSE_PER_TRIGGER_S: Final = 0.0002
+"""A pass may examine every trigger, and must stay a small part of the leader's work."""
 _COMMANDS_MAX: Final = 64
 
 
@@ -56,4 +58,6 @@ class ConnectionRouter:
                 if planned := core.connections.plan(state, core.triggers):
                     with contextlib.suppress(MoleculeError):
                         await self._propose([each.command for each in planned[:_COMMANDS_MAX]])
-                await asyncio.sleep(_PAUSE_S)
+                await asyncio.sleep(
+                    _PAUSE_S + (0 if planned else len(state.triggers) * _PAUSE_PER_TRIGGER_S)
+                )

@@ -29,6 +29,7 @@ _UNREACHABLE_CODES: Final = frozenset(
         "unreachable",
     }
 )
+_LAG_SAMPLE_S: Final = 0.05
 _FOLDER: Final = "file"
 _root_checks: dict[str, asyncio.Future[bool]] = {}
 """At most one check runs per root, because a mount that hangs never releases its thread."""
@@ -49,10 +50,24 @@ async def run(
     # A client that is cancelled may wait for its unreachable server, so the result does not wait.
     test = asyncio.create_task(_test(opened, name, within_s, needs_ready=needs_ready))
     try:
-        await asyncio.wait([test], timeout=within_s)
+        was_busy = await _wait(test, within_s)
     finally:
         is_late = test.cancel()
-    return _unreachable(opened, f"no response within {within_s:g} s") if is_late else test.result()
+    result = (
+        _unreachable(opened, f"no response within {within_s:g} s") if is_late else test.result()
+    )
+    # Moving the work of a worker that is merely busy would overload the other nodes too.
+    return w.ConnectionTested() if was_busy and not result.reached else result
+
+
+async def _wait(test: asyncio.Task[w.ConnectionTested], within_s: float) -> bool:
+    """Wait for a test, and return whether the event loop was late for half of the allowed time."""
+    now_s = asyncio.get_running_loop().time
+    deadline_s, late_s = now_s() + within_s, 0.0
+    while not test.done() and (started_s := now_s()) < deadline_s:
+        await asyncio.wait([test], timeout=_LAG_SAMPLE_S)
+        late_s += max(0.0, now_s() - started_s - _LAG_SAMPLE_S)
+    return late_s > within_s / 2
 
 
 async def _test(
