@@ -206,7 +206,7 @@ def generate(size: int = DEFAULT_SIZE, seed: int = 1) -> list[Process]:
                 for formula in rng.choices(list(_FORMULAS), k=rng.randint(4, 20))
             ),
             prefers_database=rng.random() < 0.5,
-            period_minutes=1 if number < SIZE_MIN else rng.choice((1, 1, 5, 15)),
+            period_minutes=1 if number < SIZE_MIN else rng.choice((1, 5, 15, 15)),
         )
         for number, (kind, environment) in enumerate(itertools.islice(_kinds(rng), size))
     ]

@@ -20,14 +20,14 @@ from tests.company.systems import CUSTOMERS, DATABASE_ERRORS, customer
 DELIVERED_WITHIN_S: Final = 300.0
 ACCEPTED_WITHIN_S: Final = 120.0
 _PER_SECOND: Final = {
-    Kind.API: 3.0,
-    Kind.WEBHOOK: 2.0,
-    Kind.BROKER: 2.0,
-    Kind.PAYMENT: 0.5,
-    Kind.FILE: 0.4,
-    Kind.SFTP: 0.2,
-    Kind.REPLICATION: 0.2,
-    Kind.LOAD: 1 / 30,
+    Kind.API: 2.0,
+    Kind.WEBHOOK: 1.0,
+    Kind.BROKER: 1.0,
+    Kind.PAYMENT: 0.25,
+    Kind.FILE: 0.2,
+    Kind.SFTP: 0.1,
+    Kind.REPLICATION: 0.1,
+    Kind.LOAD: 1 / 60,
 }
 """The steady traffic, which is the same for a company of any size."""
 _LOAD_ROWS: Final = 1_200

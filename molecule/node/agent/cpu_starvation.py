@@ -11,13 +11,15 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.node.agent.memory_usage import read_fields
+
 _WAITED_PART: Final = 2
 """A starved worker waited for a CPU for at least half of the sampled period."""
 _RAN_PART: Final = 5
 """A starved worker ran for at most a fifth of the sampled period."""
 _BUSY_PART: Final = 20
 """A busy worker ran for at least a twentieth of a lease, far longer than a renewal takes."""
-_SAMPLES_PER_LEASE: Final = 20
+_SAMPLES_PER_LEASE: Final = 10
 """The number of samples per lease period."""
 _IDLE_SAMPLES_PER_LEASE: Final = 5
 """The number of CPU time samples per lease period on an idle node. With fewer, the samples might
@@ -40,8 +42,7 @@ def read_cpu_times(pid: int) -> CpuTimes | None:
     ran = waited = 0
     try:
         for thread in os.listdir(f"/proc/{pid}/task"):  # noqa: PTH208 - Path objects are too slow here
-            with open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:  # noqa: PTH123
-                thread_ran, thread_waited, _ = file.read().split()
+            thread_ran, thread_waited, _ = read_fields(f"/proc/{pid}/task/{thread}/schedstat")
             ran += int(thread_ran)
             waited += int(thread_waited)
     except (OSError, ValueError):

@@ -7,11 +7,19 @@ _PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 _OOM_KILL_FIELD: Final = b"\noom_kill "
 
 
+def read_fields(path: str) -> list[bytes]:
+    """Return the fields of a short file in `/proc`, with fewer system calls than `open` makes."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(descriptor, _PAGE_BYTES).split()
+    finally:
+        os.close(descriptor)
+
+
 def resident_bytes(pid: int) -> int:
     """Return the resident memory of a process, or 0 if it has exited or cannot be read."""
     try:
-        with open(f"/proc/{pid}/statm", encoding="ascii") as file:  # noqa: PTH123
-            return int(file.read().split()[1]) * _PAGE_BYTES
+        return int(read_fields(f"/proc/{pid}/statm")[1]) * _PAGE_BYTES
     except (OSError, ValueError, IndexError):
         return 0
 

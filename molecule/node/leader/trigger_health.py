@@ -120,7 +120,7 @@ def health_fields(
 
 
 def trigger_metrics(
-    state: ClusterState, reports: p.TriggersReply, *, now_ms: int
+    state: ClusterState, reports: p.TriggersReply, *, now_ms: int, leads_since_ms: int = 0
 ) -> Iterator[TriggerSample]:
     """Yield the metrics of every trigger, given the health that the nodes reported."""
     health_by_assignment = index_reports(reports)
@@ -161,7 +161,7 @@ def trigger_metrics(
             gap_messages=health.gap_messages if is_gap_recent else 0,
             slot_lag_s=_slot_lag_s(slot, health, now_ms=now_ms) if version.has_trigger else None,
             silent_s=(
-                _silent_s(trigger, reported, now_ms=now_ms)
+                _silent_s(trigger, reported, now_ms=now_ms, leads_since_ms=leads_since_ms)
                 if trigger is not None and trigger_state in ("starting", "running", "throttled")
                 else None
             ),
@@ -171,14 +171,15 @@ def trigger_metrics(
 
 
 def _silent_s(
-    trigger: TriggerAssignment, health: w.TriggerHealth | None, *, now_ms: int
+    trigger: TriggerAssignment, health: w.TriggerHealth | None, *, now_ms: int, leads_since_ms: int
 ) -> float | None:
     """Use the leader's clock, because the report of a stuck or dead worker no longer changes."""
-    since_ms = trigger.assigned_at_ms
-    if health is not None:
-        if not health.HasField("poll_due_at_ms"):
-            return None
-        since_ms = max(since_ms, health.poll_due_at_ms, health.succeeded_at_ms)
+    if health is None:  # Earlier reports may have gone to the previous leader.
+        since_ms = max(trigger.assigned_at_ms, leads_since_ms)
+    elif health.HasField("poll_due_at_ms"):
+        since_ms = max(trigger.assigned_at_ms, health.poll_due_at_ms, health.succeeded_at_ms)
+    else:
+        return None
     return max(0, now_ms - since_ms) / 1000
 
 

@@ -39,7 +39,8 @@ _RECENT_MS: Final = 3_600_000
 _DEAD_LETTERS_EVERY_S: Final = 15.0
 _PAUSE_FACTOR: Final = 30
 """The pause after a scan is this many times as long as the scan, up to `_PAUSE_S_MAX`."""
-_PAUSE_S_MAX: Final = 60.0
+_PAUSE_S_MAX: Final = 30.0
+"""Shorter than the minute for which most alerts wait, so that one scan cannot raise them."""
 _SLICE: Final = 2_000
 _REASONS: Final = frozenset(WaitReason)
 
@@ -124,6 +125,7 @@ class ClusterMetricsCollector:
         """Returns the cluster time. The state's own time only advances when an entry commits."""
         self._metrics = metrics
         self._leads = leads
+        self._followed_at_ms = 0
         self._group = group
         self._dead_letters = dead_letters
         self._triggers = triggers
@@ -161,13 +163,16 @@ class ClusterMetricsCollector:
         """Update the metrics from the current state."""
         metrics, state = self._metrics, self._state()
         if not self._leads():
+            self._followed_at_ms = self._now_ms()
             metrics.cluster.update(ClusterGauges())
             metrics.triggers.update(())
             metrics.workers.retain_nodes(())
             return
         metrics.workers.retain_nodes({node.id for node in state.nodes.values() if node.is_up})
         try:
-            samples = trigger_health.trigger_metrics(state, self._triggers(), now_ms=self._now_ms())
+            samples = trigger_health.trigger_metrics(
+                state, self._triggers(), now_ms=self._now_ms(), leads_since_ms=self._followed_at_ms
+            )
             async for _ in in_slices(metrics.triggers.update_in_steps(samples)):
                 pass
             snapshot = await self._collect(state)

@@ -4,6 +4,7 @@ The node keeps the results, because workers come and go. A large repository is b
 requests, so that a caller who times out and retries does not start again from the beginning.
 """
 
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 
@@ -11,7 +12,10 @@ from molecule.config import Limits
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
 
+_BUILT_PER_REQUEST_MIN: Final = 50
 _BUILT_PER_REQUEST_MAX: Final = 500
+_REPLY_LIMIT_SHARE: Final = 1 / 6
+"""A request should take this part of `worker_reply_ms_max`, at the speed of the previous one."""
 
 
 class _Build(NamedTuple):
@@ -28,16 +32,17 @@ class IncrementalBuilds:
     ) -> None:
         """`build` sends a request to a worker, and raises if the files are invalid."""
         self._build = build
+        self._request_s = limits.worker_reply_ms_max / 1000 * _REPLY_LIMIT_SHARE
         self._latest: SizedCache[str, _Build] = SizedCache(limits.packages_cached_bytes_max)
 
     async def build(self, environment: str, files: Mapping[str, bytes]) -> w.WorkerReply:
         """Return the same reply as a complete build of the repository."""
         latest = self._latest.get(environment) or _Build(b"", {})
         request = w.BuildPackage(
-            environment=environment, files=dict(files), built_max=_BUILT_PER_REQUEST_MAX
+            environment=environment, files=dict(files), built_max=_BUILT_PER_REQUEST_MIN
         )
         while True:
-            request.records = latest.records
+            request.records, started_s = latest.records, time.monotonic()
             reply = await self._build(request)
             versions = {name: latest.versions[name] for name in reply.increment.unchanged}
             versions |= {built.process: built.SerializeToString() for built in reply.versions}
@@ -46,6 +51,10 @@ class IncrementalBuilds:
             self._latest.put(environment, latest, size_bytes)
             if not reply.increment.is_partial:
                 break
+            fitting = request.built_max * self._request_s / max(time.monotonic() - started_s, 0.001)
+            request.built_max = min(
+                max(int(fitting), _BUILT_PER_REQUEST_MIN), _BUILT_PER_REQUEST_MAX
+            )
         reply.ClearField("increment")
         reply.ClearField("versions")
         for name in sorted(versions):

@@ -70,6 +70,7 @@ def without(path):
     ],
 )
 async def test_an_incremental_build_equals_a_complete_one(node, monkeypatch, files, rebuilt):
+    monkeypatch.setattr(incremental_builds, "_BUILT_PER_REQUEST_MIN", 2)
     monkeypatch.setattr(incremental_builds, "_BUILT_PER_REQUEST_MAX", 3)
     site, build = Site(node), w.BuildPackage(environment="dev", files=encoded(files))
     await site.deploy.build("dev", encoded(MIXED))
