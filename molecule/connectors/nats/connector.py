@@ -105,6 +105,7 @@ class Nats:
         self._pending: set[_PendingPublish] = set()
         self._public_nkey: str | None = None
         self._liveness = LivenessCheck()
+        self.consumers = 0
         self.stream_infos: dict[str, SingleFlight[StreamInfo]] = defaultdict(SingleFlight)
         """The reads of each stream's state, which its idle triggers share."""
         self._is_open = False
@@ -187,6 +188,7 @@ class Nats:
 
         NATS errors raised in the block become `StepError`s.
         """
+        self.consumers += 1
         try:
             async with asyncio.timeout(_READ_TIMEOUT_S):
                 client = await self._ensure_connected()
@@ -194,6 +196,8 @@ class Nats:
                 yield client
         except Exception as error:
             raise _classify_error(error, "the stream", sent=None) from error
+        finally:
+            self.consumers -= 1
 
     async def _ensure_connected(self) -> "Client":
         async with self._connecting:

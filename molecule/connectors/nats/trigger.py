@@ -36,9 +36,12 @@ _BATCH_SIZE: Final = 100
 _UNACKNOWLEDGED_MAX: Final = 10_000
 """The server's default is one full batch, which would stall a successor until redelivery."""
 _WAIT_S: Final = 2.0
+_WAIT_S_MAX: Final = 10.0
+_IDLE_FETCHES_PER_S: Final = 5
+"""The more triggers share a connection, the longer each fetch lasts. A message ends it at once."""
 _ALIGNMENT_S: Final = 0.5
 """Fetches end at multiples of this time, so that idle triggers send their requests together."""
-_IDLE_POLLS_MAX: Final = 15
+_IDLE_POLLS_MAX: Final = 5
 """While a stream is unchanged, this many polls in a row do not read the consumer's state."""
 _RESPONSE_TIMEOUT_S: Final = 10.0
 _ACK_WAIT_S: Final = 30.0
@@ -108,10 +111,10 @@ class NatsStream:
             idle_polls_left = 0
             try:
                 while True:
-                    outdated = infos.started
-                    batch = await self._fetch(connection, subscription)
-                    # Query the server, because a hung server looks the same as an idle stream.
-                    info = await (read_info() if batch else infos.get(read_info, after=outdated))
+                    batch = await self._fetch(connection, subscription, client.consumers)
+                    # A hung server looks the same as an idle stream. The round trip also lets the
+                    # status of an expired fetch arrive, which would delay the next one's messages.
+                    info = await infos.get(read_info, after=infos.started)
                     if not batch and idle_polls_left and info.state.last_seq == position:
                         idle_polls_left -= 1
                         await context.wait(0)
@@ -230,9 +233,13 @@ class NatsStream:
         return consumer.delivered.consumer_seq
 
     async def _fetch(
-        self, connection: "Client", subscription: "JetStreamContext.PullSubscription"
+        self,
+        connection: "Client",
+        subscription: "JetStreamContext.PullSubscription",
+        consumers: int,
     ) -> Sequence["Msg"]:
-        wait_s = _WAIT_S - asyncio.get_running_loop().time() % _ALIGNMENT_S
+        wait_s = min(max(_WAIT_S, consumers // _IDLE_FETCHES_PER_S), _WAIT_S_MAX)
+        wait_s -= asyncio.get_running_loop().time() % _ALIGNMENT_S
         try:
             return await subscription.fetch(self._intake.fetch_size(_BATCH_SIZE), timeout=wait_s)
         except TimeoutError:

@@ -120,6 +120,8 @@ class Submitter:
     ) -> None:
         self._speculate = speculate
         self._uncommitted = 0
+        self._reserved: Counter[NodeId] = Counter()
+        """The uncommitted placement hints. Concurrent callers would otherwise all pick one node."""
         self._check_disk = check_disk
         self._node = NodeId(node)
         self._state = state
@@ -137,13 +139,16 @@ class Submitter:
         submissions is raised.
         """
         self._uncommitted += 1
+        hinted: list[NodeId] = []
         try:
-            return await self._submit(actor, request, within_s=within_s)
+            return await self._submit(actor, request, hinted, within_s=within_s)
         finally:
             self._uncommitted -= 1
+            for node in hinted:
+                self._reserved[node] -= 1
 
     async def _submit(
-        self, actor: Actor, request: d.SubmitRequest, *, within_s: float
+        self, actor: Actor, request: d.SubmitRequest, hinted: list[NodeId], *, within_s: float
     ) -> tuple[list[SubmissionResult], int]:
         largest_bytes = self.check_sizes(request)
         await large_payloads.wait_turn(largest_bytes)
@@ -160,7 +165,6 @@ class Submitter:
             self._check_quota(actor, request, deployment.environment)
             stamps = await self._evaluate_keys(request, deployment, version)
         commands: list[c.Command | None] = []
-        reserved: Counter[NodeId] = Counter()
         answers: list[SubmissionResult] = []
         derived_keys: dict[int, str] = {}
         for position, (submission, stamp) in enumerate(
@@ -190,7 +194,7 @@ class Submitter:
             self._backdate_before_finalizing(submit_command)
             commands.append(
                 await self._run_first(request, submit_command, version)
-                or self._with_hint(submit_command, reserved)
+                or self._with_hint(submit_command, hinted)
             )
             answers.append(SubmissionResult())
             if position % _YIELD_EVERY == _YIELD_EVERY - 1:
@@ -230,14 +234,15 @@ class Submitter:
             return None
         return await self._speculate(submission, version, request.wait_ms)
 
-    def _with_hint(self, submission: c.SubmitExecution, reserved: Counter[NodeId]) -> c.Command:
+    def _with_hint(self, submission: c.SubmitExecution, hinted: list[NodeId]) -> c.Command:
         """Return the command, with a placement hint if a node can start the execution now."""
         chosen = placement_hint.choose(
-            self._state(), submission, reserved=reserved, near=self._node
+            self._state(), submission, reserved=self._reserved, near=self._node
         )
         if chosen is not None:
             submission.hint.CopyFrom(chosen)
-            reserved[NodeId(chosen.node)] += 1
+            hinted.append(NodeId(chosen.node))
+            self._reserved[hinted[-1]] += 1
         return c.Command(version=1, submit_execution=submission)
 
     async def authenticate_caller(self, request: d.ActRequest) -> None:

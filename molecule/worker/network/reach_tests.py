@@ -63,11 +63,11 @@ async def run(
 async def _wait(test: asyncio.Task[w.ConnectionTested], within_s: float) -> bool:
     """Wait for a test, and return whether the event loop was late for half of the allowed time."""
     now_s = asyncio.get_running_loop().time
-    deadline_s, late_s = now_s() + within_s, 0.0
-    while not test.done() and (started_s := now_s()) < deadline_s:
+    started_s, samples = now_s(), 0
+    while not test.done() and now_s() < started_s + within_s:
         await asyncio.wait([test], timeout=_LAG_SAMPLE_S)
-        late_s += max(0.0, now_s() - started_s - _LAG_SAMPLE_S)
-    return late_s > within_s / 2
+        samples += 1
+    return now_s() - started_s - samples * _LAG_SAMPLE_S > within_s / 2
 
 
 async def _test(

@@ -231,3 +231,17 @@ class TestConformance(BrokerConformance):
         assert (await self.read(client, source, 2)).gaps == [], "a new group has missed nothing"
         await self.send(client, target, 4, 5, 6, 7, 8)
         yield kit.Gap(await self.read(client, source, 2), "4 to 6")
+
+
+async def test_idle_triggers_rarely_read_their_consumers_and_still_receive(client, monkeypatch):
+    monkeypatch.setattr("molecule.connectors.nats.trigger._WAIT_S", 0.04)
+    monkeypatch.setattr("molecule.connectors.nats.trigger._ALIGNMENT_S", 0.02)
+    async with running_trigger(a_trigger("nats", **TAKE), client, Cluster()) as life:
+
+        async def polls():
+            return client.stream_infos["LATE"].started if len(life.context.lags) >= 3 else None
+
+        assert await poll_until(polls, what="three checks", within_s=60, pause_s=0.02) >= 13
+        await publish(client, "UA1")
+        assert await life.taken(1) == ["UA1"]
+    assert client.consumers == 0

@@ -264,3 +264,16 @@ async def test_a_shared_listing_has_the_files_of_every_pattern(
             group.start(a_trigger(server.connector, pattern=f"{name}-*.csv"), client, "inbox")
         await group.advance(1_100)
     assert group.values() == [[{"n": name}] for name in "abc"]
+
+
+async def test_starting_triggers_share_a_login_although_they_have_no_markers(server, monkeypatch):
+    client, logins = server.client(), []
+    log_in = client.log_in
+    monkeypatch.setattr(client, "log_in", lambda: logins.append(1) or log_in())
+    await client.open()
+    try:
+        for _ in range(3):
+            await live(client, Cluster())
+    finally:
+        await client.close()
+    assert len(logins) == 1

@@ -153,3 +153,7 @@ async def test_silence_and_lateness_are_measured_from_when_the_trigger_was_due(
         await watched.cluster.update()
         assert watched.figure("trigger_silent_seconds", **names) == silent_s
         assert watched.figure("trigger_overdue_seconds", **names) == overdue_s
+    (unreported,) = trigger_health.trigger_metrics(
+        node.state, p.TriggersReply(), now_ms=node.at_ms, leads_since_ms=node.at_ms - 2 * S
+    )
+    assert unreported.silent_s == 2, "a new leader has no reports from before its election"

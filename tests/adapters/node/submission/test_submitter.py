@@ -1,5 +1,6 @@
 """What the submitter rejects, stamps and returns."""
 
+import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import NoneType
@@ -77,6 +78,16 @@ async def test_hints_of_one_request_promise_no_more_than_the_free_slots(node: On
     answers = await submitted(node, a_request(*(f"k{number}" for number in range(6))))
     states = [node.state.executions[ExecutionId(answer.execution)].state for answer in answers]
     assert states == [ExecutionState.ASSIGNED] * 4 + [ExecutionState.PENDING] * 2
+
+
+async def test_concurrent_requests_are_spread_over_the_nodes(node: OneNode) -> None:
+    await node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    submitter = make_submitter(node, node.limits)
+    for keys in ("abcd", "efgh"):
+        await asyncio.gather(
+            *(submitter.submit(ADMIN, a_request(key), within_s=WITHIN_S) for key in keys)
+        )
+    assert [each.node for each in node.state.executions.values()] == ["n1", "n2"] * 4
 
 
 async def test_large_call_commits_in_order_in_several_entries(node: OneNode) -> None:

@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.network import connection_monitor
+from molecule.worker.network import connection_monitor, reach_tests
 from molecule.worker.network.connection_monitor import ConnectionMonitor
 from tests.fakes.loads import Load
 
@@ -123,3 +123,14 @@ async def test_a_missing_root_is_created_only_if_no_node_has_it(tmp_path, exists
     assert (end, root.exists()) == (
         ("rerouted", False) if exists_elsewhere else ("COMPLETED", True)
     )
+
+
+async def test_a_test_that_times_out_in_a_busy_worker_proves_nothing(monkeypatch):
+    async def starved(*_, **__):
+        while True:
+            time.sleep(0.2)  # noqa: ASYNC251 - stands for the worker's other work
+            await asyncio.sleep(0)
+
+    monkeypatch.setattr(reach_tests, "_test", starved)
+    monkeypatch.setattr(reach_tests, "_unreachable", lambda *_: w.ConnectionTested(reached=False))
+    assert not (await reach_tests.run(None, "target", 0.1)).HasField("reached")

@@ -61,7 +61,7 @@ def test_an_unknown_or_briefly_sampled_worker_is_not_starved() -> None:
 
 def test_an_idle_worker_is_looked_at_less_often() -> None:
     starving, now_us = looked_at(ran=0.0, waited=0.0)
-    soon_us = now_us + STEP_US
+    soon_us = now_us + LEASE_US // 10
     assert starving.is_due("w1", is_idle=False, now_us=soon_us)
     assert not starving.is_due("w1", is_idle=True, now_us=soon_us)
     assert starving.is_due("w1", is_idle=True, now_us=now_us + LEASE_US // 5)
