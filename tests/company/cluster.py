@@ -16,6 +16,7 @@ from tests.company import systems as company_systems
 from tests.company.checker import Checker
 from tests.company.processes import ENVIRONMENTS, Kind, Process
 
+_FILES_PER_RETRY: Final = 1_000
 _TRIGGERS_WITHIN_S: Final = 300.0
 
 
@@ -51,7 +52,17 @@ class Company(BenchCluster):
         self.processes |= changed
 
     async def apply_files(self, environment: str, files: Mapping[str, str]) -> None:
-        await self.post(await self.leader(), "/apply", {"files": files}, environment=environment)
+        """Apply again, as the manual says, if thousands of files take longer than one request."""
+        for retries_left in reversed(range(1 + len(files) // _FILES_PER_RETRY)):
+            try:
+                await self.post(
+                    await self.leader(), "/apply", {"files": files}, environment=environment
+                )
+            except Disturbed as error:
+                if not retries_left or '"retryable":true' not in str(error):
+                    raise
+            else:
+                return
 
     def repository(self, environment: str, processes: Iterable[Process]) -> dict[str, str]:
         own = [process for process in processes if process.environment == environment]

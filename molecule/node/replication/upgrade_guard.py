@@ -56,8 +56,8 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
 
 def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) -> None:
     """Raise `NeedsFinalize` if a process uses a feature that needs a newer rules version."""
+    known = feature_gates.COMPONENTS | _FEATURE_RULES
     for built in versions:
-        known = feature_gates.COMPONENTS | _FEATURE_RULES
         features = {name: known.get(name, 0) for name in built.components}
         auth = built.options.listener.auth
         features[f"auth: {auth}"] = listener_routes.AUTH_RULES.get(auth, 0)

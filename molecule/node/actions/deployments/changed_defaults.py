@@ -7,6 +7,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition import package_marks
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -21,7 +22,7 @@ async def reissue_pinned(
     """Give a new ID to each built version that would otherwise be a stored, pinned one."""
     if state.rules_version < feature_gates.LANGUAGE_DEFAULTS:
         return
-    for built in reply.versions:
+    async for built in in_slices(reply.versions):
         if not built.differs_if_pinned:
             continue
         process, resource = ProcessName(built.process), Resource(environment, built.process)
@@ -46,7 +47,7 @@ async def for_build(
         return []
     return [
         warning
-        for built in reply.versions
+        async for built in in_slices(reply.versions)
         for warning in await for_version(state, sources, environment, built.process, built.package)
     ]
 

@@ -50,6 +50,7 @@ from molecule.node.actions.deployments import (
     undeploy,
 )
 from molecule.node.actions.deployments.incremental_builds import IncrementalBuilds
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries import version_origin
@@ -313,7 +314,7 @@ class Deployer:
         await upgrade_guard.check_fields(self._state(), files, self._limits)
         self._check_paths(environment, reply.versions, prune=prune)
         if self._state().runs_here(environment):
-            self._check_software(reply)
+            await self._check_software(reply)
             packages = (built.package for built in reply.versions)
             await check_shared_settings(self._sources, packages, reply.environment_settings)
         self._check_rates(reply.versions)
@@ -365,9 +366,9 @@ class Deployer:
         await undeploy.check_no_callers(self._sources, {item.process for item in absent}, packages)
         return absent
 
-    def _check_software(self, reply: w.WorkerReply) -> None:
+    async def _check_software(self, reply: w.WorkerReply) -> None:
         drivers = required_software.drivers(orjson.loads(reply.environment_settings)["connections"])
-        for built in reply.versions:
+        async for built in in_slices(reply.versions):
             options = built.options
             used = (
                 drivers[gate.connection] for gate in options.gates if gate.connection in drivers
@@ -521,7 +522,7 @@ class Deployer:
                 state, wire_actor, environment, settings, self._payloads, current=current
             )
         ]
-        for built in self._activation_order(environment, reply.versions):
+        async for built in in_slices(self._activation_order(environment, reply.versions)):
             name = ProcessName(built.process)
             if not policy.allows(actor, APPLY.permission, Resource(environment, name)):
                 continue  # It is unchanged, and activating it could undo a concurrent deployment.

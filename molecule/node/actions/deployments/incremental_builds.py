@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, NamedTuple
 
 from molecule.config import Limits
+from molecule.model.errors import Unavailable
+from molecule.node.clocks.time_slices import in_slices
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -32,7 +34,7 @@ class IncrementalBuilds:
     ) -> None:
         """`build` sends a request to a worker, and raises if the files are invalid."""
         self._build = build
-        self._request_s = limits.worker_reply_ms_max / 1000 * _REPLY_LIMIT_SHARE
+        self._allowed_s = limits.worker_reply_ms_max / 1000
         self._latest: SizedCache[str, _Build] = SizedCache(limits.packages_cached_bytes_max)
 
     async def build(self, environment: str, files: Mapping[str, bytes]) -> w.WorkerReply:
@@ -41,6 +43,7 @@ class IncrementalBuilds:
         request = w.BuildPackage(
             environment=environment, files=dict(files), built_max=_BUILT_PER_REQUEST_MIN
         )
+        deadline_s = time.monotonic() + self._allowed_s
         while True:
             request.records, started_s = latest.records, time.monotonic()
             reply = await self._build(request)
@@ -51,12 +54,19 @@ class IncrementalBuilds:
             self._latest.put(environment, latest, size_bytes)
             if not reply.increment.is_partial:
                 break
-            fitting = request.built_max * self._request_s / max(time.monotonic() - started_s, 0.001)
+            if (left_s := deadline_s - time.monotonic()) <= 0:
+                raise Unavailable(
+                    f"nothing was deployed, because only {len(versions):,} processes could be "
+                    "validated within limits.worker_reply_ms_max; apply again, and this node "
+                    "continues with the others"
+                )
+            wanted_s = min(left_s, self._allowed_s * _REPLY_LIMIT_SHARE)
+            fitting = request.built_max * wanted_s / max(time.monotonic() - started_s, 0.001)
             request.built_max = min(
                 max(int(fitting), _BUILT_PER_REQUEST_MIN), _BUILT_PER_REQUEST_MAX
             )
         reply.ClearField("increment")
         reply.ClearField("versions")
-        for name in sorted(versions):
+        async for name in in_slices(sorted(versions)):
             reply.versions.add().MergeFromString(versions[name])
         return reply

@@ -5,6 +5,7 @@ import socket
 import time
 
 import pytest
+import uvloop
 from aiohttp import web
 
 from molecule.wire.v1 import worker_pb2 as w
@@ -125,7 +126,7 @@ async def test_a_missing_root_is_created_only_if_no_node_has_it(tmp_path, exists
     )
 
 
-async def test_a_test_that_times_out_in_a_busy_worker_proves_nothing(monkeypatch):
+def test_a_test_that_times_out_in_a_busy_worker_proves_nothing(monkeypatch):
     async def starved(*_, **__):
         while True:
             time.sleep(0.2)  # noqa: ASYNC251 - stands for the worker's other work
@@ -133,4 +134,5 @@ async def test_a_test_that_times_out_in_a_busy_worker_proves_nothing(monkeypatch
 
     monkeypatch.setattr(reach_tests, "_test", starved)
     monkeypatch.setattr(reach_tests, "_unreachable", lambda *_: w.ConnectionTested(reached=False))
-    assert not (await reach_tests.run(None, "target", 0.1)).HasField("reached")
+    # The clock of the tests' own event loop leaves out stalls.
+    assert not uvloop.run(reach_tests.run(None, "target", 0.1)).HasField("reached")

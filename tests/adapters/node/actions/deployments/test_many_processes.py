@@ -5,7 +5,7 @@ import pytest
 
 from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits
-from molecule.model.errors import InvalidProcess, LimitExceeded
+from molecule.model.errors import InvalidProcess, LimitExceeded, Unavailable
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.deployments import cluster_capacity, incremental_builds
 from molecule.node.network.dependency_inventory import InventoryReader
@@ -206,3 +206,14 @@ async def test_a_default_limit_refuses_only_language_version_2(node, monkeypatch
     result = await site.deploy.apply(ADMIN, "dev", encoded(files), within_s=WITHIN_S)
     assert sum(limit in warning for warning in result["warnings"]) == 1
     assert len(node.state.deployed_in("dev")) == 4
+
+
+async def test_a_build_that_runs_out_of_time_continues_in_the_next_apply(node, monkeypatch):
+    monkeypatch.setattr(incremental_builds, "_BUILT_PER_REQUEST_MIN", 2)
+    node.limits = node.limits.model_copy(update={"worker_reply_ms_max": 0})
+    site, files, parsed = Site(node), encoded(repository(5)), record_parses(monkeypatch)
+    for count in (2, 4):
+        with pytest.raises(Unavailable, match=f"only {count} processes .* apply again"):
+            await site.deploy.build("dev", files)
+    built = await site.deploy.build("dev", files)
+    assert [each.process for each in built.versions] == parsed == [f"p{n}" for n in range(5)]
