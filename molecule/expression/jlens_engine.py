@@ -5,6 +5,7 @@ Only `evaluate_json` is used, because it takes and returns text and releases the
 
 import re
 from collections.abc import Callable, Mapping
+from functools import cached_property, partial
 from typing import Any, Final
 
 import jlens
@@ -33,8 +34,7 @@ class JlensEngine:
         """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""
         self._bounds.check_length(source)
         try:
-            expression = jlens.Expression(source)
-            reads = expression.reads()
+            reads = jlens.Expression(source).reads()
         except jlens.JlensError as error:
             raise _convert_error(error) from None
         except ValueError as error:
@@ -49,8 +49,6 @@ class JlensEngine:
                 position=max(at, 0),
                 limit=False,
             )
-        for name, function in functions.items():
-            expression.register_function(name, function)
         names = set(reads["bindings"]) - functions.keys()
         if _ERROR.search(source):
             names.add("error")
@@ -61,14 +59,20 @@ class JlensEngine:
             if isinstance(read, dict) and read
         }
         return _JlensProgram(
-            expression, source, tuple(sorted(names)), fields, self._bounds, worked_s=self._worked_s
+            functions, source, tuple(sorted(names)), fields, self._bounds, worked_s=self._worked_s
         )
 
 
 class _JlensProgram:
+    """A valid expression, which is parsed again when it first runs.
+
+    Parsed forms would take most of a process's memory, and most of them never run: the fields of a
+    mapping are evaluated one by one only to locate an error.
+    """
+
     def __init__(
         self,
-        expression: jlens.Expression,
+        functions: Mapping[str, Callable[..., Any]],
         source: str,
         names: tuple[str, ...],
         fields: Mapping[str, frozenset[str]],
@@ -81,15 +85,23 @@ class _JlensProgram:
         self.source = source
         self.names = names
         self.fields = fields
-        self._evaluate = expression.evaluate_json
-        self._limits: dict[str, Any] = {
-            "timeout": self._time_s,
-            "max_depth": bounds.depth,
-            "max_steps": bounds.steps,
-            "max_string_length": bounds.result_bytes,
-            "max_array_length": bounds.items,
-            "max_result_size": bounds.result_bytes,
-        }
+        self._functions = functions
+        self._bounds = bounds
+
+    @cached_property
+    def _evaluate(self) -> Callable[..., Any]:
+        expression, bounds = jlens.Expression(self.source), self._bounds
+        for name, function in self._functions.items():
+            expression.register_function(name, function)
+        return partial(
+            expression.evaluate_json,
+            timeout=self._time_s,
+            max_depth=bounds.depth,
+            max_steps=bounds.steps,
+            max_string_length=bounds.result_bytes,
+            max_array_length=bounds.items,
+            max_result_size=bounds.result_bytes,
+        )
 
     def run(
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
@@ -100,7 +112,7 @@ class _JlensProgram:
             started_s = self._worked_s() if self._worked_s is not None else 0.0
             try:
                 result: str | None = self._evaluate(
-                    document, dict(names) or None, now=now_ms, seed=seed, **self._limits
+                    document, dict(names) or None, now=now_ms, seed=seed
                 )
             except jlens.JlensError as error:
                 if (

@@ -28,7 +28,11 @@ class TableFunction:
         """`names` also has the invalid tables, whose errors are reported elsewhere."""
         self._tables, self._names = tables, names
         self.used: set[str] = set()
-        self.function = Function("table", 3, 4, self._read, check=self._check)
+
+    @property
+    def function(self) -> Function:
+        """The function to register. Storing it would keep the tables in a reference cycle."""
+        return Function("table", 3, 4, self._read, check=self._check)
 
     def _check(self, literals: tuple[str | None, ...]) -> str:
         name, column = literals[0], literals[2]

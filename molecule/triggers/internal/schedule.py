@@ -7,6 +7,7 @@ Invariant: the trigger uses cluster time, and the nominal time is the execution'
 """
 
 import asyncio
+import math
 from collections.abc import Mapping, Sequence
 from datetime import UTC, date, datetime
 from itertools import islice
@@ -139,9 +140,12 @@ class Schedule:
                 await self._fire(context, group, at_ms, self._next_ms(at_ms, days_off))
             through_ms = max(through_ms, now_ms)
             await self._announce(context, group, self._next_ms(through_ms, days_off))
-            coming_ms = next(self._times.after(through_ms), None)
-            wait_s = _SLEEP_S_MAX if coming_ms is None else (coming_ms - context.now_ms()) / 1000
-            await context.wait(min(max(wait_s, _SLEEP_S_MIN), _SLEEP_S_MAX))
+            coming_ms = next(self._times.after(through_ms), math.inf)
+            is_due = False
+            while not is_due:
+                wait_s = (coming_ms - context.now_ms()) / 1000
+                await context.wait(min(max(wait_s, _SLEEP_S_MIN), _SLEEP_S_MAX))
+                is_due = context.now_ms() >= coming_ms
 
     def upcoming(self, after_ms: int, tables: Mapping[str, Table], count: int) -> list[datetime]:
         """Return up to `count` firing times, in the schedule's time zone."""

@@ -1,6 +1,7 @@
 """A worker compiles each active process once, and does no work for the idle ones."""
 
 import asyncio
+import gc
 import random
 from itertools import pairwise
 
@@ -29,6 +30,16 @@ def deliver(cache, files):
     for one in built.versions:
         cache.put(one.version, one.package)
     return {one.process: one.version for one in built.versions}
+
+
+def test_an_evicted_process_is_freed_without_the_garbage_collector():
+    cache = ProcessCache(REGISTRY, Limits())
+    (version,) = deliver(cache, repository(1)).values()
+    cache.open(version, "dev")
+    cache.expire(now_s=0)
+    gc.collect()
+    cache.expire(now_s=86_400)
+    assert (len(cache._entries), gc.collect()) == (0, 0)
 
 
 def test_each_active_process_is_compiled_once(monkeypatch):
