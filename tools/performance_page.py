@@ -159,7 +159,7 @@ MEASUREMENTS: Final[Mapping[str, Measurement]] = {
     "company": Measurement(
         "--only company --runs 1 --rounds 3 --part cpu --part memory --part recovery --part deploy"
     ),
-    "neighbours": Measurement("--only company --runs 1 --rounds 2 --part neighbours"),
+    "neighbours": Measurement("--only company --runs 1 --rounds 1 --part neighbours"),
     "growth": Measurement("--only company --runs 1 --part growth"),
     "leader": Measurement("--only leader --runs 1 --rounds 3"),
 }

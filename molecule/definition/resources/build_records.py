@@ -5,7 +5,7 @@ Invariant: a build that skips processes reports the same errors and warnings as 
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import Final
 
 import orjson
@@ -107,7 +107,7 @@ class BuildInputs:
 
 def encode(records: Mapping[str, BuildRecord]) -> bytes:
     """Encode records for the node process, which keeps them until the next build."""
-    return orjson.dumps(records)
+    return orjson.dumps(records, default=asdict)  # orjson does not encode subclasses of `Finding`.
 
 
 def decode(encoded: bytes) -> dict[str, BuildRecord]:

@@ -217,3 +217,12 @@ async def test_a_build_that_runs_out_of_time_continues_in_the_next_apply(node, m
             await site.deploy.build("dev", files)
     built = await site.deploy.build("dev", files)
     assert [each.process for each in built.versions] == parsed == [f"p{n}" for n in range(5)]
+
+
+async def test_an_unchanged_process_keeps_its_advisories(node):
+    steps = "type: validate, schema: order}, {id: b, type: map, to: {sum: totl}"
+    schema = {"schemas/order.yaml": "schema: order\nfields: {total: text}\n"}
+    site, files = Site(node), encoded(FOUR | schema | process("typo", "type: manual", steps))
+    first, second = [await site.deploy.build("dev", files) for _ in range(2)]
+    assert first == second
+    assert any("totl" in each.what for each in second.warnings)
