@@ -120,7 +120,8 @@ async def test_waiting_processes_overflow_within_the_caps_and_leave_the_reserve(
     await asyncio.sleep(0)
     assert pool.in_use <= 4
     let_pass(1)
-    await asyncio.sleep(0.001)
+    for _ in range(3):
+        await asyncio.sleep(0)
     exchange(leader, workers)
     assert pool.in_use == running
     if processes == 1:
@@ -128,7 +129,8 @@ async def test_waiting_processes_overflow_within_the_caps_and_leave_the_reserve(
     for call in asyncio.as_completed(calls):
         pool.release(await call)
     let_pass(11)
-    await asyncio.sleep(0.001)
+    for _ in range(3):
+        await asyncio.sleep(0)
     assert pool.overflow_demand == 0
 
 
