@@ -68,7 +68,8 @@ async def execute(
             cluster.running(folder / "company", checker) as company,
             traffic.connected(company, report.seed) as driver,
         ):
-            survivor = (await company.followers())[0]
+            # Leading and building fill caches, which the measured node must do in the warm-up.
+            survivor = await company.leader()
             faults = Faults(company, driver, random.Random(report.seed), survivor)
             driver.is_fault_active_since = faults.is_active_since
             monitor = Monitor(faults, log)
