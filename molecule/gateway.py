@@ -33,7 +33,7 @@ from molecule.model.runtime import resource_shortages
 from molecule.rpc.local import frames
 from molecule.rpc.local.call_client import CallClient
 from molecule.rpc.local.gateway_client import SocketNodeClient
-from molecule.support import kernel_calls
+from molecule.support import heap_upkeep, kernel_calls
 from molecule.telemetry import logs, otlp
 from molecule.worker.node_client import kernel_lease
 
@@ -135,7 +135,7 @@ def main() -> int:
             node=config.id, role="gateway", level=config.log_level, form=config.log_format
         )
         startup_tuning.freeze_heap(objects=_GC_THRESHOLD)
-        uvloop.run(run(settings))
+        uvloop.run(heap_upkeep.during(run(settings)))
     except InvalidConfig as error:
         # Log the reason without a traceback, which would bury it.
         log.error("gateway_not_started", reason=error.message, **error.facts)  # noqa: TRY400

@@ -25,7 +25,7 @@ from molecule.node.standby import fence_files
 from molecule.node.wiring.startup import LaunchParameters, open_data
 from molecule.node.worker_runtime import WorkerRuntime
 from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, RECOVERY_VARIABLE
-from molecule.support import kernel_calls
+from molecule.support import heap_upkeep, kernel_calls
 from molecule.telemetry import logs
 
 _log = structlog.get_logger()
@@ -178,7 +178,7 @@ def main() -> int:
     # stall the event loop that runs Raft.
     gc.set_threshold(10_000, 5, 2_000)
     try:
-        return uvloop.run(_run(config, launch))
+        return uvloop.run(heap_upkeep.during(_run(config, launch)))
     # logged by the exit policy
     except (Exception, BaseExceptionGroup, BrokenInvariant) as error:  # noqa: BLE001
         return EXIT_CONFIG if exit_policy.needs_operator(config.id, error) else 1

@@ -29,7 +29,7 @@ from molecule.formats import reading
 from molecule.model.errors import InvalidConfig, MoleculeError
 from molecule.rpc.local import frames, worker_client
 from molecule.rpc.message_queue import MessageQueue
-from molecule.support import kernel_calls
+from molecule.support import heap_upkeep, kernel_calls
 from molecule.telemetry import logs, otlp
 from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.vault.kv_secrets import KvSecrets
@@ -187,7 +187,7 @@ def main() -> int:
     logs.configure(node=config.id, role="worker", level=config.log_level, form=config.log_format)
     spans = otlp.start_recorder(config, os.environ, role=f"worker/{worker}")
     try:
-        uvloop.run(_run(config, worker, redactor, spans))
+        uvloop.run(heap_upkeep.during(_run(config, worker, redactor, spans)))
     except* MoleculeError as group:
         _log.info("worker_ends", worker=worker, reason=str(group.exceptions[0]))
     finally:
