@@ -14,6 +14,7 @@ from typing import Final
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
+_SERVER_SESSIONS: Final = 60
 _TURN_MS: Final = 3_000
 """How long a worker keeps its only session while another worker has none."""
 
@@ -40,7 +41,7 @@ class _Holder:
 class SessionShares:
     """The session grants of one leadership."""
 
-    def __init__(self, epoch: int, *, server_sessions_max: int) -> None:
+    def __init__(self, epoch: int, *, server_sessions_max: int | None) -> None:
         self._epoch = epoch
         self._server_sessions_max = server_sessions_max
         self._reports: dict[str, Sequence[w.SessionReport]] = {}
@@ -57,7 +58,10 @@ class SessionShares:
         grants = w.SessionGrants(epoch=self._epoch)
         for name, own in self._record(node, reports, now_ms).items():
             holders = sorted(self._limits[name].values(), key=lambda each: each.rank(now_ms))
-            total = min(each.reported.sessions_max or self._server_sessions_max for each in holders)
+            server_max = self._server_sessions_max or max(
+                _SERVER_SESSIONS, *(each.reported.overflow_max for each in holders)
+            )
+            total = min(each.reported.sessions_max or server_max for each in holders)
             targets = dict(zip(holders, divide(total, [e.reported for e in holders]), strict=True))
             is_known = len(self._reports) >= len(up) and all(
                 each.reported.epoch == self._epoch for each in holders

@@ -21,6 +21,7 @@ from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.failed_records import FailedRecordList
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import (
@@ -92,7 +93,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseRead:
+class BaseRead(ListTraits):
     """Base class of the local and remote read operations.
 
     The JSON, text and bytes formats output one document. The others output one per record.

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
@@ -68,7 +69,7 @@ _LOOKUP_S_MAX: Final = 1.0
         ),
     ),
 )
-class SqlQuery:
+class SqlQuery(ListTraits):
     """Runs a query on a connection on which the database rejects writes."""
 
     session_state = "reads"

@@ -447,9 +447,10 @@ class Limits(Settings):
     """
     wait_in_worker_ms_max: int = 2_000
     """Waits up to this long keep their worker slot. Longer ones release it."""
-    server_sessions_max: int = 60
+    server_sessions_max: int | None = None
     """The sessions that all workers together keep to one database server, over all environments
     and all connections that neither raise `pool` nor set `sessions_max`. Each worker may have four.
+    The default is 60, or 90% of the server's own limit while a process overflows its pool.
     """
     gate_wait_ms_max: int = 4_000
     """How long a request waits in its worker for a circuit breaker, rate limit or concurrency

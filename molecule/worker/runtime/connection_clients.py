@@ -13,6 +13,7 @@ from typing import Final
 import structlog
 
 from molecule.component.contract import Connector
+from molecule.connectors.support.pools.sessions import RETAINED_S
 from molecule.connectors.support.pools.slots import PooledClient, SlotPool
 from molecule.definition.resources.build_results import Connection
 from molecule.worker.runtime.connection_pools import ConnectionPools
@@ -114,10 +115,22 @@ class ConnectionClients:
 
     def _is_over(self, owned: OwnedClient, now_s: float) -> bool:
         connection = owned.connection
-        if now_s - owned.used_at_s >= (_IDLE_S if owned.is_shared else _UNSHARED_IDLE_S):
+        idle_s = _IDLE_S if owned.is_shared else _UNSHARED_IDLE_S
+        if owned.slots is not None and owned.slots.retained and not self._is_replaced(owned):
+            idle_s = RETAINED_S
+        if now_s - owned.used_at_s >= idle_s:
             return True
         return bool(owned.versions) and owned.versions != self._credentials.versions(
             owned.environment, connection.credentials
+        )
+
+    def _is_replaced(self, owned: OwnedClient) -> bool:
+        """Return whether the connection has been used with other settings since."""
+        return any(
+            other.used_at_s > owned.used_at_s
+            and (other.environment, other.connection.name, other.is_shared)
+            == (owned.environment, owned.connection.name, True)
+            for other in self
         )
 
     async def _close(self, closing: list[OwnedClient]) -> None:

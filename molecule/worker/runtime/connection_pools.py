@@ -20,6 +20,9 @@ _SERVER_SHARE_MIN: Final = 4
 """A worker may open this many sessions to a server without waiting for the leader."""
 _UNGRANTED_OVERFLOW: Final = 16
 """The sessions to a server that may exceed its pools while no leader grants shares."""
+_CAPACITY_SHARE: Final = 0.9
+"""Overflow leaves the rest of a server's own limit to its other clients."""
+_NO_CAPACITY: Final = 10_000
 _PROCESSES_MAX: Final = 20
 _PEAKS_KEPT: Final = 4
 
@@ -107,7 +110,9 @@ class ConnectionPools:
             if key.sessions_max and pool.share is not None and self._epoch:
                 pool.slots.resize(pool.share.granted)
         for server, share in self._servers.values():
-            ungranted = sum(each.size for each in server.pools) + _UNGRANTED_OVERFLOW
+            ungranted = (
+                sum(each.size + each.retained for each in server.pools) + _UNGRANTED_OVERFLOW
+            )
             granted = share.granted if self._epoch else ungranted
             if (size := max(_SERVER_SHARE_MIN, granted)) != server.size:
                 server.size = size
@@ -136,7 +141,9 @@ class ConnectionPools:
             share, peak = shares[pool.share.holder], max(pool.peaks)
             overflow = slots.overflow_demand
             most = key.size + overflow + bool(overflow)  # Overflow leaves the last slot free.
-            share.most += most
+            share.most += most + 2 * slots.retained  # Further processes need not wait for a grant.
+            if overflow and slots.server and slots.server.capacity is not None:
+                share.overflow_max = int((slots.server.capacity or _NO_CAPACITY) * _CAPACITY_SHARE)
             share.open += max(slots.sessions, slots.in_use)
             # An active pool also wants its reserve. A server's idle sessions save new logins.
             idle = slots.sessions if key.server else 0

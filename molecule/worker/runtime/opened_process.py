@@ -56,6 +56,7 @@ class OpenedProcess:
     _backoffs: dict[tuple[tuple[str, ...], bool], LoginBackoff | None] = field(default_factory=dict)
     _owned: dict[tuple[str, bool], OwnedClient] = field(default_factory=dict)
     _stateful_steps: frozenset[str] | None = None
+    _retaining_steps: frozenset[str] | None = None
     users: int = 0
     """The number of executions and triggers that are using it."""
 
@@ -119,12 +120,19 @@ class OpenedProcess:
     def caller(self, step: StepNode) -> Caller:
         """Return the identity under which a step waits for its connection's pool."""
         definition = self.process.definition
+        has_own_pool = definition.options.pool_scope == "process"
         return Caller(
             definition.name,
             step.path,
             is_interactive=definition.trigger.listening is not None,
-            may_overflow=definition.options.pool_scope == "process",
+            may_overflow=has_own_pool,
+            retains_session=has_own_pool and self._leaves_state(step),
         )
+
+    def _leaves_state(self, step: StepNode) -> bool:
+        if self._retaining_steps is None:
+            self._retaining_steps = session_state.steps_that_retain(self.process.definition)
+        return step.path in self._retaining_steps
 
     def _own(self, connection: str, *, may_share: bool = True) -> OwnedClient:
         process, owned = self.process, self._owned.get((connection, may_share))

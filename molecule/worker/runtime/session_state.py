@@ -37,6 +37,16 @@ def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
     return frozenset(pinning)
 
 
+def steps_that_retain(definition: ProcessDefinition) -> frozenset[str]:
+    """Return the paths of the steps whose session a later execution may rely on."""
+    return frozenset(
+        step.path
+        for step in definition.all_steps()
+        if _declared(step) == "writes"
+        or (_declared(step) == "reads" and step.output.mode is OutputMode.KEEP)
+    )
+
+
 def _followed_steps(definition: ProcessDefinition) -> set[str]:
     """Return the paths of the steps that share their connection with a user's statement.
 

@@ -138,3 +138,23 @@ async def test_waiting_processes_overflow_within_the_caps_and_leave_the_reserve(
 def test_a_connection_without_a_pool_is_limited_only_by_sessions_max(settings, size):
     pool = ConnectionPools().slots("prod", a_connection(pool=None, **settings))
     assert (pool and pool.size) == size
+
+
+@pytest.mark.parametrize(
+    ("setting", "capacity", "running"),
+    [(None, 500, 120), (None, 0, 120), (None, 100, 89), (60, 500, 59)],
+)
+async def test_by_default_only_the_servers_own_limit_bounds_overflow(setting, capacity, running):
+    leader, workers = SessionShares(1, server_sessions_max=setting), {"n1": a_worker()}
+    pool = workers["n1"].slots("prod", a_connection())
+    pool.server.capacity = capacity
+    callers = [Caller(f"p{n}", "ask", may_overflow=True) for n in range(30)]
+    calls = [asyncio.create_task(pool.acquire(caller)) for caller in callers * 4]
+    await asyncio.sleep(0)
+    let_pass(1)
+    for _ in range(3):
+        await asyncio.sleep(0)
+    exchange(leader, workers)
+    assert pool.in_use == running
+    for call in asyncio.as_completed(calls):
+        pool.release(await call)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from molecule.connectors.sql.dialects.base import WRITING_OPTION, Dialect
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
+from molecule.connectors.support.pools import callers
 from molecule.connectors.support.pools.logins import paced_login
 from molecule.connectors.support.pools.sessions import Pooled, SessionPool
 from molecule.connectors.support.pools.slots import SlotPool
@@ -57,6 +58,7 @@ class DatabaseSessions:
                 self._pool.give_back(pooled, is_reusable=False)
                 raise
             try:
+                await self._learn_capacity(connection)
                 yield connection
             finally:
                 if isinstance(self._dialect, Postgresql) and not connection.in_transaction():
@@ -67,6 +69,20 @@ class DatabaseSessions:
                     self._releases.add(release)
                     release.add_done_callback(self._releases.discard)
                     await asyncio.shield(release)
+
+    async def _learn_capacity(self, connection: "AsyncConnection") -> None:
+        """Ask once for the server's limit, which bounds the overflow of pools."""
+        server = self._pool.slots.server
+        if server is None or server.capacity is not None or not callers.current().may_overflow:
+            return
+        from sqlalchemy import exc
+
+        capacity = 0
+        if query := self._dialect.capacity_query:
+            with suppress(exc.DBAPIError):  # A compatible server may lack the setting.
+                capacity = int((await connection.exec_driver_sql(query)).scalar() or 0)
+            await connection.rollback()
+        server.capacity = max(capacity, 0)
 
     async def _release(self, pooled: Pooled["AsyncEngine"], connection: "AsyncConnection") -> None:
         is_valid, is_closed = not connection.invalidated, False

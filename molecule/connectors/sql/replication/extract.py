@@ -9,6 +9,7 @@ from typing import Any, Final
 from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.sql.batches.reading import read_all
@@ -58,7 +59,7 @@ _EXAMPLE: Final = {"table": "orders", "state": "replication/offload/orders", "nu
         ),
     ),
 )
-class SqlExtract:
+class SqlExtract(ListTraits):
     """Takes the table and its columns from the trigger's state, and never from a document."""
 
     effect = Effect.PURE

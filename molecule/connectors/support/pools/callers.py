@@ -15,6 +15,8 @@ class Caller(NamedTuple):
     """Whether the process answers requests, so that a client waits for this call."""
     may_overflow: bool = False
     """Whether the process may make `pool` calls at once, however many the others make."""
+    retains_session: bool = False
+    """Whether a later execution may rely on what this call leaves in its session."""
 
 
 _CURRENT: Final[ContextVar[tuple[Caller, object, bool]]] = ContextVar("caller")

@@ -11,6 +11,9 @@ from molecule.connectors.support.pools import callers
 from molecule.connectors.support.pools.slots import SlotPool, decrement
 
 IDLE_S: Final = 10.0
+RETAINED_S: Final = 32 * 24 * 3600.0
+"""How long a session with a process's state stays open, which suffices for a monthly schedule."""
+_RETAINED_MAX: Final = 64
 _CLOSE_S: Final = 2.0
 _Session = TypeVar("_Session")
 
@@ -24,7 +27,13 @@ class Pooled(Generic[_Session]):
     session: _Session | None = None
     is_foreign: bool = False
     """Whether another process used the session last, so that its state must be reset."""
+    is_retained: bool = False
     idle_since_s: float = 0.0
+
+    @property
+    def closes_at_s(self) -> float:
+        """When the session has been idle for too long."""
+        return self.idle_since_s + (RETAINED_S if self.is_retained else IDLE_S)
 
 
 class SessionPool(Generic[_Session]):
@@ -60,6 +69,8 @@ class SessionPool(Generic[_Session]):
         while (pooled := self._find(process, prefers_new=prefers_new)) is None:
             await self.slots.session_freed.wait()
         pooled.is_foreign, pooled.process = pooled.process != process, process
+        pooled.is_retained &= not pooled.is_foreign
+        pooled.is_retained |= callers.current().retains_session and not self.slots.is_strict
         self._borrowed[process] += 1
         return pooled
 
@@ -76,9 +87,16 @@ class SessionPool(Generic[_Session]):
             self._timer = loop.call_later(IDLE_S, self._close_idle)
         self.slots.notify_session_freed()
 
-    def close_spare(self, *, even_pinned: bool) -> bool:
+    @property
+    def retained(self) -> int:
+        """The number of idle sessions that are kept for later executions of their processes."""
+        return sum(each.is_retained for each in self._idle)
+
+    def close_spare(self, *, even_pinned: bool, even_retained: bool = False) -> bool:
         """Start closing the session that has been idle longest; return False if there is none."""
-        spare = self._spare() or (self._idle[::-1] if even_pinned else [])
+        spare = self._spare(even_retained=even_retained) or (
+            self._idle[::-1] if even_pinned else []
+        )
         if spare:
             self._idle.remove(spare[-1])
             self._discard(spare[-1])
@@ -103,6 +121,8 @@ class SessionPool(Generic[_Session]):
         pooled = next((each for each in reversed(self._idle) if each.process == process), None)
         if pooled is None and not (prefers_new and self._has_room()):
             pooled = next(iter(self._spare()), None)
+        if pooled is None and self._must_give_up_retained():
+            pooled = next(reversed(self._spare(even_retained=True)), None)
         if pooled is not None:
             self._idle.remove(pooled)
             return pooled
@@ -112,6 +132,12 @@ class SessionPool(Generic[_Session]):
             self.slots.clients.append(self)
         self.count += 1
         return Pooled(process, self._generation)
+
+    def _must_give_up_retained(self) -> bool:
+        server = self.slots.server
+        if server is not None and sum(pool.sessions for pool in server.pools) >= server.size:
+            return True
+        return self.retained >= _RETAINED_MAX
 
     def _has_room(self) -> bool:
         limits = self.slots.session_limits()
@@ -124,7 +150,7 @@ class SessionPool(Generic[_Session]):
             while sum(each.count for each in clients) >= limit:
                 if any(each.closing for each in clients):
                     return False
-                if not any(each.close_spare(even_pinned=is_strict) for each in clients):
+                if not self.slots.close_one(clients):
                     # Only pinned sessions are idle, and a call must not wait for those.
                     if is_strict or sum(each.borrowed for each in clients) >= limit:
                         return False
@@ -136,25 +162,25 @@ class SessionPool(Generic[_Session]):
         """The number of sessions that calls are using."""
         return self._borrowed.total()
 
-    def _spare(self) -> list[Pooled[_Session]]:
+    def _spare(self, *, even_retained: bool = False) -> list[Pooled[_Session]]:
         """Return the idle sessions that are not pinned, the most recently used first."""
         pinned, spare = self.slots.pins.keys() - self._borrowed.keys(), []
         for pooled in reversed(self._idle):
             if pooled.process in pinned:
                 pinned.remove(pooled.process)
-            else:
+            elif even_retained or not pooled.is_retained:
                 spare.append(pooled)
         return spare
 
     def _close_idle(self) -> None:
         loop = asyncio.get_running_loop()
-        for pooled in self._spare():
-            if loop.time() >= pooled.idle_since_s + IDLE_S:
+        for pooled in self._spare(even_retained=True):
+            if loop.time() >= pooled.closes_at_s:
                 self._idle.remove(pooled)
                 self._discard(pooled)
         self._timer = None
         if self._idle:
-            left_s = self._idle[0].idle_since_s + IDLE_S - loop.time()
+            left_s = min(IDLE_S, min(each.closes_at_s for each in self._idle) - loop.time())
             self._timer = loop.call_later(max(left_s, IDLE_S / 10), self._close_idle)
 
     def _discard(self, pooled: Pooled[_Session]) -> None:

@@ -34,8 +34,12 @@ class OpenSessions(Protocol):
 
     count: int
 
-    def close_spare(self, *, even_pinned: bool) -> bool:
+    def close_spare(self, *, even_pinned: bool, even_retained: bool = False) -> bool:
         """Start closing the session that has been idle longest; return False if there is none."""
+
+    @property
+    def retained(self) -> int:
+        """The number of idle sessions that are kept for later executions of their processes."""
 
     @property
     def closing(self) -> int:
@@ -63,6 +67,8 @@ class ServerSlots:
     size: int
     pools: list["SlotPool"] = field(default_factory=list)
     in_use: int = 0
+    capacity: int | None = None
+    """The server's own limit on sessions; 0 if it reports none, and None until it is asked."""
     session_freed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -109,6 +115,11 @@ class SlotPool:
     def sessions(self) -> int:
         """The number of open sessions, or of running calls if the client keeps no sessions."""
         return sum(each.count for each in self.clients) if self.keeps_sessions else self.in_use
+
+    @property
+    def retained(self) -> int:
+        """The number of idle sessions with a process's state, which `size` does not limit."""
+        return sum(each.retained for each in self.clients)
 
     @property
     def demand(self) -> int:
@@ -240,7 +251,7 @@ class SlotPool:
     def session_limits(self) -> Iterator[tuple[int, list[OpenSessions]]]:
         """Yield each limit on open sessions, with the clients whose sessions count towards it."""
         # A call that was admitted before a limit shrank must still get its session.
-        yield max(self.size + self._overflow_peak, self.in_use), self.clients
+        yield max(self.size + self._overflow_peak, self.in_use) + self.retained, self.clients
         if server := self.server:
             pools = sorted(server.pools, key=lambda pool: (pool.sessions <= 1, pool.turn[1]))
             yield max(server.size, server.in_use), [one for pool in pools for one in pool.clients]
@@ -249,7 +260,16 @@ class SlotPool:
         """Close the idle sessions that exceed a limit."""
         for limit, clients in self.session_limits():
             for _ in range(sum(each.count - each.closing for each in clients) - limit):
-                any(each.close_spare(even_pinned=self.is_strict) for each in clients)
+                self.close_one(clients)
+
+    def close_one(self, clients: list[OpenSessions]) -> bool:
+        """Start closing an idle session for one of `session_limits`; return False if none may."""
+        if any(each.close_spare(even_pinned=self.is_strict) for each in clients):
+            return True
+        is_server_limit = clients is not self.clients
+        return is_server_limit and any(
+            each.close_spare(even_pinned=False, even_retained=True) for each in clients
+        )
 
     @property
     def turn(self) -> tuple[int, float]:

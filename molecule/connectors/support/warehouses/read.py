@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
@@ -63,7 +64,7 @@ def _collect(
     return Reply(builder.finish(), f"{builder.count} rows")
 
 
-class Read(TableStep):
+class Read(TableStep, ListTraits):
     """Outputs one document for each row of a table."""
 
     effect = Effect.PURE
