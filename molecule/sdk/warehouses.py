@@ -4,18 +4,23 @@ from molecule.connectors.support.warehouses.read import Read, read_batches, to_r
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.target import (
     DELETED,
+    GENERATED,
+    HAS_DEFAULT,
     SQL_TYPE,
     TableTarget,
     TypeTable,
     Warehouse,
     WriteMode,
     WritePlan,
+    omitted_flag,
 )
 from molecule.connectors.support.warehouses.write import Write
 from molecule.model.field_types import Family
 
 __all__ = [
     "DELETED",
+    "GENERATED",
+    "HAS_DEFAULT",
     "REPLICATION",
     "SQL_TYPE",
     "Family",
@@ -27,6 +32,7 @@ __all__ = [
     "Write",
     "WriteMode",
     "WritePlan",
+    "omitted_flag",
     "read_batches",
     "to_rows",
 ]

@@ -40,6 +40,8 @@ class Table:
         new = pa.Table.from_batches(plan.batches(), plan.batch_schema)
         old = plan.schema.empty_table() if plan.creates or plan.resets_schema else self.content
         assert set(plan.schema.names) - set(old.column_names) <= set(plan.added)
+        if plan.partial:
+            new = _completed(new, old, plan)
         if plan.mode == "merge":
             keys = set(_keys(new, plan.key))
             assert len(keys) == len(new)
@@ -53,6 +55,17 @@ class Table:
         if self.after_commit:
             raise self.after_commit.pop()
         return True
+
+
+def _completed(new, old, plan):
+    stored = dict(zip(_keys(old, plan.key), old.to_pylist(), strict=True))
+    rows = new.to_pylist()
+    for key, row in zip(_keys(new, plan.key), rows, strict=True):
+        for name in plan.partial:
+            if row[warehouses.omitted_flag(name)]:
+                assert row[name] is None
+                row[name] = stored.get(key, {}).get(name)
+    return pa.Table.from_pylist(rows, replace(plan, partial=()).batch_schema)
 
 
 def _keys(table, key):

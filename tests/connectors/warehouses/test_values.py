@@ -82,8 +82,12 @@ async def test_untyped_huge_numbers_keep_their_digits():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("group_bytes", [600, 1 << 20])
-async def test_random_changes_give_the_table_of_their_source(monkeypatch, group_bytes):
+@pytest.mark.parametrize(
+    ("group_bytes", "is_partial"), [(600, False), (1 << 20, False), (900, True)]
+)
+async def test_random_changes_give_the_table_of_their_source(monkeypatch, group_bytes, is_partial):
+    if is_partial:
+        monkeypatch.setattr(Memory, "type_table", TypeTable(takes_partial_rows=True))
     monkeypatch.setattr(_merging, "_GROUP_BYTES", group_bytes)
     monkeypatch.setattr(_staging, "_BATCH_BYTES", group_bytes)
     monkeypatch.setattr(changes, "BATCH_ROWS", 16)

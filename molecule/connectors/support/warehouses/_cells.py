@@ -71,6 +71,8 @@ def _for_type(column: Any, declared: str, types: TypeTable) -> Convert:
         lowest = -(2 ** (type_.bit_width - 1)) if pa.types.is_signed_integer(type_) else 0
         return partial(_integer, lowest, lowest + 2**type_.bit_width)
     family, size, scale = field_types.parse(sql_type(column))
+    if family is Family.DECIMAL and pa.types.is_string(type_):
+        return _digits
     source = field_types.parse(declared).family
     text = partial(_text, Family.JSON in (family, source), size, types.text_bytes_max)
     conversions: dict[Family, Convert] = {
@@ -146,6 +148,12 @@ def _decimal(digits: int, scale: int, value: Any) -> decimal.Decimal:
     if scaled != number:
         raise Unfit(_ROUNDED)
     return scaled
+
+
+def _digits(value: Any) -> str:
+    if value not in _NOT_FINITE:
+        _number(value)
+    return str(value)
 
 
 def _double(value: Any) -> float:

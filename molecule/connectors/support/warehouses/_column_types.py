@@ -108,7 +108,9 @@ class TypeChoice:
     @property
     def needs_values(self) -> bool:
         """Whether `observe` must see the column."""
-        return self._declared_type() in (FieldType(Family.UNKNOWN), FieldType(Family.DECIMAL))
+        if self._declared_type() == FieldType(Family.DECIMAL):
+            return not self.types.has_unbounded_decimals
+        return self._declared_type() == FieldType(Family.UNKNOWN)
 
     def observe(self, column: Column) -> None:
         if column.is_arrow and column.array.null_count == len(column.array):
@@ -139,6 +141,8 @@ class TypeChoice:
         match family:
             case Family.JSON:
                 return pa.field(name, pa.string(), metadata={SQL_TYPE: b"jsonb"})
+            case Family.DECIMAL if size is None and self.types.has_unbounded_decimals:
+                return pa.field(name, pa.string(), metadata={SQL_TYPE: b"numeric"})
             case Family.DECIMAL:
                 if size is None:
                     size, scale = self.types.decimal_digits_max, self._best_scale()

@@ -1,6 +1,6 @@
 """Reduce the changes of a merge to the last one of each key, in bounded memory.
 
-A batch of changes has the table's columns, `DELETED`, `CLAIM`, and each column's `absent` flag.
+A batch of changes has the table's columns, `DELETED`, `CLAIM`, and each column's `omitted_flag`.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -8,7 +8,7 @@ from functools import reduce
 from typing import Any, Final
 
 from molecule.connectors.support.warehouses._staging import Staged
-from molecule.connectors.support.warehouses.target import DELETED, TableTarget
+from molecule.connectors.support.warehouses.target import DELETED, TableTarget, omitted_flag
 from molecule.model.encoding.arrow_arrays import Array, integers, pa, pc
 
 CLAIM: Final = "_molecule_claim"
@@ -18,24 +18,28 @@ _TRUE: Final = pa.array([True])
 _FALSE: Final = pa.scalar(value=False)
 
 
-def absent(column: str) -> str:
-    """Return the name of the flag for the rows that leave a column as it is."""
-    return f"_molecule_absent_{column}"
-
-
 class Merger:
-    """Merges the changes of one table. `stored` names the columns that `target` has values for."""
+    """Merges the changes of one table. `stored` names the columns that `target` has values for.
+
+    The `partial` columns keep their flags. Omitted values of the others are read from the target.
+    """
 
     def __init__(
-        self, columns: Sequence[str], key: Sequence[str], target: TableTarget, stored: Sequence[str]
+        self,
+        columns: Sequence[str],
+        key: Sequence[str],
+        target: TableTarget,
+        stored: Sequence[str],
+        partial: Sequence[str],
     ) -> None:
+        self._partial = partial
         self._columns, self._key, self._target = columns, key, target
         self._stored = stored if set(key) <= set(stored) else ()
         self.unmet: list[int] = []
         """The claims for which no earlier row exists. Their changes are left out."""
 
     def merge(self, changes: Staged, check: Callable[[], None]) -> Iterator[Any]:
-        """Yield whole rows with unique keys, and `DELETED`."""
+        """Yield rows with unique keys, `DELETED` and the flags of the partial columns."""
         for group in self._groups(changes, check):
             check()
             yield self._last_changes(group)
@@ -72,12 +76,12 @@ class Merger:
         columns = {name: last[name] for name in (*self._columns, DELETED)}
         gaps, follows_delete = {}, pa.repeat(_FALSE, len(last))
         for name in self._columns:
-            if last[absent(name)].true_count:
+            if last[omitted_flag(name)].true_count:
                 # Each key takes the value of its last change that has one. A delete has nulls.
-                inherits = pc.and_not(batch[absent(name)].take(order), is_first)
+                inherits = pc.and_not(batch[omitted_flag(name)].take(order), is_first)
                 sources = pc.fill_null_forward(pc.if_else(inherits, None, order)).filter(is_last)
                 columns[name] = batch[name].take(sources)
-                gaps[name] = batch[absent(name)].take(sources)
+                gaps[name] = batch[omitted_flag(name)].take(sources)
         if last[CLAIM].null_count < len(last):
             claims = batch[CLAIM].is_valid()
             inherits = pc.and_not(claims.take(order), is_first)
@@ -85,8 +89,12 @@ class Merger:
             follows_delete, needs_row = batch[DELETED].take(bases), claims.take(bases)
         else:
             needs_row = follows_delete
-        is_found = self._fill(last, columns, {n: one for n, one in gaps.items() if one.true_count})
-        lacks = reduce(pc.or_, gaps.values(), pa.repeat(_FALSE, len(last)))
+        none = pa.repeat(_FALSE, len(last))
+        lacks = reduce(pc.or_, gaps.values(), none)
+        unfilled = {n: one for n, one in gaps.items() if one.true_count and n not in self._partial}
+        is_wanted = reduce(pc.or_, unfilled.values(), pc.and_(needs_row, lacks))
+        is_found = self._fill(last, is_wanted, columns, unfilled)
+        columns |= {omitted_flag(name): gaps.get(name, none) for name in self._partial}
         has_no_row = pc.or_(follows_delete, pc.and_not(pc.and_(needs_row, lacks), is_found))
         is_unmet = pc.and_(last[CLAIM].is_valid(), has_no_row)
         self.unmet += last[CLAIM].filter(is_unmet).to_pylist()
@@ -95,27 +103,43 @@ class Merger:
         merged = pa.record_batch(columns)
         return merged.filter(pc.invert(is_dropped)) if is_dropped.true_count else merged
 
-    def _fill(self, last: Any, columns: dict[str, Array], gaps: dict[str, Array]) -> Array:
-        """Fill gaps in `columns` from the table, and return which rows were found there."""
-        if not gaps or not self._stored:
+    def _fill(
+        self, last: Any, is_wanted: Array, columns: dict[str, Array], gaps: dict[str, Array]
+    ) -> Array:
+        """Fill gaps in `columns` from the table, and return which wanted rows were found there."""
+        if not is_wanted.true_count or not self._stored:
             return pa.repeat(_FALSE, len(last))
         names = [name for name in gaps if name in self._stored]
-        wanted = last.select([*self._key, *names]).filter(reduce(pc.or_, gaps.values()))
-        keys, found = set(self._key_tuples(wanted)), [wanted.slice(0, 0)]
+        wanted = last.select([*self._key, *names]).filter(is_wanted)
+        keys, found = self._keys(wanted), [wanted.slice(0, 0)]
         among = {name: wanted[name] for name in self._key}
         for scanned in self._target.scan(wanted.schema.names, among):
             rows = scanned.select(wanted.schema.names).cast(wanted.schema)
-            rows = rows.filter(pc.is_in(self._keys(rows)[0], self._keys(wanted)[0]))
-            is_wanted = [key in keys for key in self._key_tuples(rows)]
-            found.append(rows.filter(pa.array(is_wanted, pa.bool_())))
+            found.append(rows.filter(_positions(self._keys(rows), keys).is_valid()))
         stored = pa.concat_batches(found)
-        places = {key: len(last) + at for at, key in enumerate(self._key_tuples(stored))}
-        matches = integers(list(map(places.get, self._key_tuples(last))))
-        own = integers(range(len(last)))
+        matches = pc.add(_positions(self._keys(last), self._keys(stored)), len(last))
+        own = pa.arange(0, len(last))
         for name in names:
             both = pa.concat_arrays([columns[name], stored[name]])
             columns[name] = both.take(pc.if_else(gaps[name], matches, own))
         return matches.is_valid()
+
+
+def _positions(rows: Sequence[Array], keys: Sequence[Array]) -> Array:
+    """Return for each row the position of an equal key, or null. Both are given by column.
+
+    Two columns become one by numbering their values, and combining each pair of numbers.
+    """
+    sought, known = rows[0], keys[0]
+    for next_sought, next_known in zip(rows[1:], keys[1:], strict=True):
+        sought, known = [
+            pc.add(
+                pc.multiply(pc.index_in(first, known).cast(pa.int64()), len(known)),
+                pc.index_in(second, next_known),
+            )
+            for first, second in ((sought, next_sought), (known, next_known))
+        ]
+    return pc.index_in(sought, known).cast(pa.int64())
 
 
 def _comparable(array: Array) -> Array:

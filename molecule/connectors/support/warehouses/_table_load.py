@@ -6,27 +6,32 @@ Invariant: every row has been accepted or refused before the plan's batches end.
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from itertools import pairwise
 from typing import Any, Final
 
 from molecule.component.contract import Receipt
 from molecule.connectors.support.warehouses._checksum import Checksum
 from molecule.connectors.support.warehouses._layout import plan_layout
-from molecule.connectors.support.warehouses._merging import CLAIM, Merger, absent
+from molecule.connectors.support.warehouses._merging import CLAIM, Merger
 from molecule.connectors.support.warehouses._staging import Staged, read_ahead
 from molecule.connectors.support.warehouses._to_arrow import to_array
 from molecule.connectors.support.warehouses.changes import Changes, Member, Origin, failed_record
 from molecule.connectors.support.warehouses.survey import Survey, TableInput
 from molecule.connectors.support.warehouses.target import (
     DELETED,
+    GENERATED,
+    HAS_DEFAULT,
     TableTarget,
     TypeTable,
     WriteMode,
     WritePlan,
+    omitted_flag,
     table_error,
 )
 from molecule.model.encoding.arrow_arrays import Array, integers, pa, pc
 from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
 
 _VERBS: Final = {
     WriteMode.APPEND: "appended",
@@ -34,6 +39,7 @@ _VERBS: Final = {
     WriteMode.MERGE: "merged",
 }
 _NO_COLUMN: Final = "the table has no such column; add it, rename the field or set `new_columns`"
+_NO_VALUE: Final = "the value is null or missing, which is not allowed"
 _NO_ROW: Final = "the change omits this value, and the table lacks the row; load the table again"
 
 _Problems = dict[int, tuple[str, str]]
@@ -48,8 +54,15 @@ class TableLoad:
     ) -> None:
         self._survey, self._table, self._target, self._types = survey, table, target, types
         self._existing = target.describe()
-        self._layout = plan_layout(survey, table, self._existing, types)
+        layout = plan_layout(survey, table, self._existing, types)
         self._mode, self._merges = table.mode, table.mode is WriteMode.MERGE
+        key = layout.key if self._merges else ()
+        self._generated = [one for one in _marked(layout.schema, GENERATED) if one not in key]
+        written = pa.schema(one for one in layout.schema if one.name not in self._generated)
+        self._layout = replace(layout, schema=written)
+        self._defaulted = _marked(written, HAS_DEFAULT) if types.takes_partial_rows else []
+        self._omitted: set[str] = set()
+        """The columns that a converted row leaves to the table."""
         self._staged = Staged(survey.rows.spill)
         self._checksum = Checksum(table.fields if table.mode is WriteMode.APPEND else {})
         self._claims: list[tuple[Origin, str]] = []
@@ -114,10 +127,11 @@ class TableLoad:
                 if value is not None and not (changes.deleted and changes.deleted[at]):
                     problems.setdefault(at, (name, _NO_COLUMN))
         arrays: dict[str, Array] = {}
+        deleted = _flags(changes.deleted, count)
         for field in self._layout.schema:
-            arrays |= self._convert_column(field, changes, columns, problems)
+            arrays |= self._convert_column(field, changes.rows, columns, deleted, problems)
         if self._merges:
-            arrays[DELETED] = _flags(changes.deleted, count)
+            arrays[DELETED] = deleted
             arrays[CLAIM] = self._claim(changes)
         batch = pa.record_batch(arrays)
         if not problems:
@@ -140,39 +154,56 @@ class TableLoad:
                 yield from (at, at + 1)
 
     def _convert_column(
-        self, field: Any, changes: Changes, columns: Mapping[str, Column], problems: _Problems
+        self,
+        field: Any,
+        rows: Rows,
+        columns: Mapping[str, Column],
+        deleted: Array,
+        problems: _Problems,
     ) -> dict[str, Array]:
-        rows, source = changes.rows, self._table.source
+        """Return the values of one column, and its flag if rows may omit it."""
         names = [name for name in self._layout.fields.get(field.name, ()) if name in columns]
-        values = _one_of(names, columns, len(rows), problems)
-        stated = {**self._survey.settings.columns, **(source.columns if source else {})}
         is_key = self._merges and field.name in self._layout.key
-        required = field.with_nullable(field.nullable and not is_key)
-        declared = stated.get(names[0], "") if names else ""
-        array, reasons = to_array(values, required, declared, self._types)
+        has_flag = self._merges or field.name in self._defaulted
+        omits = is_unused = _flags((), len(rows))
+        if has_flag and not is_key:
+            omits = pc.and_not(_lacks(rows, names), deleted)
+            is_unused = pc.or_(omits, deleted)
+        if omits.true_count:
+            self._omitted.add(field.name)
+        array = pa.nulls(len(rows), field.type)
+        if names and is_unused.false_count:
+            values = _one_of(names, columns, len(rows), problems)
+            array, reasons = self._to_array(values, names[0], field, is_key=is_key)
+            for at, reason in reasons.items():
+                if not is_unused[at].as_py():
+                    problems.setdefault(at, (field.name, reason))
+            if is_unused.true_count:
+                array = array.take(pc.if_else(is_unused, None, pa.arange(0, len(rows))))
+        if array.null_count and (is_key or not field.nullable):
+            for at in pc.indices_nonzero(pc.and_not(array.is_null(), is_unused)).to_pylist():
+                problems.setdefault(at, (field.name, _NO_VALUE))
+        return {field.name: array} | ({omitted_flag(field.name): omits} if has_flag else {})
+
+    def _to_array(
+        self, values: Column, name: str, field: Any, *, is_key: bool
+    ) -> tuple[Array, dict[int, str]]:
+        source, stated = self._table.source, self._survey.settings.columns.get(name, "")
+        declared = source.columns.get(name, stated) if source else stated
+        array, reasons = to_array(values, field.with_nullable(True), declared, self._types)
         if is_key and pa.types.is_floating(field.type):
             nans = pc.indices_nonzero(pc.is_nan(array)).to_pylist()
             reasons |= dict.fromkeys(nans, "a key cannot be NaN")
         if field.name in self._layout.partition_by and not self._types.has_empty_partitions:
             empty = (at for at, value in enumerate(values.values) if value in ("", b""))
             reasons |= dict.fromkeys(empty, "an empty partition value would become null")
-        result = {field.name: array}
-        if is_key:
-            result[absent(field.name)] = _flags((), len(rows))
-        elif self._merges:
-            lacks = [] if names else [True] * len(rows)
-            if names and rows.columns is None:
-                lacks = [one.keys().isdisjoint(names) for one in rows.values()]
-            deleted, omits = _flags(changes.deleted, len(rows)), _flags(lacks, len(rows))
-            result[absent(field.name)] = pc.and_not(omits, deleted)
-            if deleted.true_count:
-                kept = [None if is_gone else at for at, is_gone in enumerate(changes.deleted)]
-                result[field.name] = array.take(integers(kept))
-            is_unused = pc.or_(omits, deleted)
-            reasons = {at: reason for at, reason in reasons.items() if not is_unused[at].as_py()}
-        for at, reason in reasons.items():
-            problems.setdefault(at, (field.name, reason))
-        return result
+        return array, reasons
+
+    def _partial_columns(self) -> tuple[str, ...]:
+        if not self._types.takes_partial_rows:
+            return ()
+        names = self._defaulted if self._streams else self._omitted
+        return tuple(name for name in self._layout.schema.names if name in names)
 
     def _claim(self, changes: Changes) -> Array:
         if not changes.unchanged:
@@ -188,7 +219,9 @@ class TableLoad:
         layout, changes = self._layout, self._staged
         keeps_rows = self._mode is WriteMode.MERGE
         stored = self._existing.names if keeps_rows and self._existing is not None else ()
-        merger = Merger(layout.schema.names, layout.key, self._target, stored)
+        merger = Merger(
+            layout.schema.names, layout.key, self._target, stored, self._partial_columns()
+        )
         self._staged = Staged(changes.spill)
         for merged in merger.merge(changes, self._survey.check):
             rows = merged
@@ -222,6 +255,11 @@ class TableLoad:
             f"set aside {len(self._refused)}" if self._refused else "",
             "created the table" if layout.creates and has_work and layout.schema else "",
             f"added {', '.join(layout.added)}" if layout.added and has_work and is_new else "",
+            *(
+                f"left {one} for the table to compute"
+                for one in self._generated
+                if one in layout.fields
+            ),
         ]
         receipt = Receipt(accepted, accepted, already_written=0 if is_new else accepted)
         return f"{self._table.name}: {', '.join(filter(None, notes))}", receipt
@@ -231,7 +269,7 @@ class TableLoad:
             with self._noting_errors():
                 for batch in read_ahead(self._converted()) if self._streams else self._staged:
                     self._survey.check()
-                    yield pa.record_batch(batch.columns, schema=batch_schema)
+                    yield pa.record_batch(batch.select(names).columns, schema=batch_schema)
 
         def before_commit() -> None:
             with self._noting_errors():
@@ -252,8 +290,10 @@ class TableLoad:
             resets_schema=layout.resets_schema,
             checksum=checksum,
             spill=self._staged.spill,
+            partial=self._partial_columns(),
         )
         batch_schema = plan.batch_schema  # A cycle through the plan would keep the spilled files.
+        names = batch_schema.names
         return plan
 
     @contextmanager
@@ -274,6 +314,18 @@ class TableLoad:
                 "append the missing rows with a new execution, or use `mode: merge`",
                 "source_changed",
             )
+
+
+def _marked(schema: Any, metadata_key: bytes) -> list[str]:
+    return [field.name for field in schema if metadata_key in (field.metadata or {})]
+
+
+def _lacks(rows: Rows, names: Sequence[str]) -> Array:
+    """Return which rows have none of these fields, each of which some row has."""
+    if not names:
+        return pa.nulls(len(rows)).is_null()
+    values = rows.values() if rows.columns is None else ()
+    return _flags([one.keys().isdisjoint(names) for one in values], len(rows))
 
 
 def _flags(values: Sequence[bool], count: int) -> Array:

@@ -77,6 +77,8 @@ def _casts_exactly(strings: Array, field: Any, types: TypeTable) -> bool:
         return not limits or _longest(strings) <= min(limits)
     if family not in (Family.INTEGER, Family.DECIMAL):
         return False
+    if pa.types.is_string(field.type):
+        return bool(pc.all(pc.match_substring_regex(strings, r"^-?\d+(\.\d+)?$")).as_py())
     # Arrow also reads hexadecimal numbers, and does not notice when a decimal overflows.
     is_plain = not characters(strings).translate(None, b"0123456789.-")
     return is_plain and _longest(strings) + scale <= _DECIMAL_DIGITS

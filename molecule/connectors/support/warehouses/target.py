@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from enum import StrEnum
+from itertools import compress
 from typing import Any, Final, Protocol
 
 from molecule.component.batches.list_builder import InMemory, Spilled
@@ -16,11 +17,23 @@ from molecule.model.errors import StepError
 from molecule.model.field_types import Family
 
 DELETED: Final = "_molecule_deleted"
-"""The last column of a merge's batches, which is true for a key to delete."""
+"""The column after the values in a merge's batches, which is true for a key to delete."""
 SQL_TYPE: Final = b"molecule.type"
 """The metadata key with which an Arrow field narrows its type: `jsonb` for a string of JSON text,
-`varchar(20)` or `bytea(20)` for a length, and `timestamp(2)` for fractional digits.
+`varchar(20)` or `bytea(20)` for a length, and `timestamp(2)` for fractional digits. A string
+with the type `numeric` is a decimal of any size.
 """
+HAS_DEFAULT: Final = b"molecule.default"
+"""The metadata key, with any value, of a column that the table fills if a new row omits it."""
+GENERATED: Final = b"molecule.generated"
+"""The metadata key, with any value, of a column that the table always computes. A plan has such a
+column only if it is part of a merge's key.
+"""
+
+
+def omitted_flag(column: str) -> str:
+    """Return the name of the boolean column that is true in the rows that omit `column`."""
+    return f"_molecule_omitted_{column}"
 
 
 class WriteMode(StrEnum):
@@ -45,6 +58,10 @@ class TypeTable:
     """False if an empty string in a partition column would become null."""
     needs_whole_rows: bool = False
     """If True, batches have all columns of the table. A merge reads missing values with `scan`."""
+    takes_partial_rows: bool = False
+    """If True, the target handles `WritePlan.partial`, and a merge reads only keys with `scan`."""
+    has_unbounded_decimals: bool = False
+    """If True, a decimal without a precision gets a string column whose `SQL_TYPE` is `numeric`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +73,7 @@ class WritePlan:
     """Identifies the change within its table. It may be any string."""
     schema: Any
     """The columns of the batches, without `DELETED`, with the names and types that `describe` gave.
-    The table's other columns keep their values in updated rows, and are null in new rows.
+    The table's other columns keep their values in updated rows, and get their defaults in new rows.
     """
     batches: Callable[[], Iterator[Any]]
     """Yields the record batches, if there are any, and may be called repeatedly from any thread.
@@ -78,16 +95,33 @@ class WritePlan:
     """A positive 63-bit digest of the rows, to be recorded with the effect key."""
     spill: Callable[[bytes], Spilled] = InMemory
     """Keeps temporary bytes outside memory, until the result is no longer referenced."""
+    partial: tuple[str, ...] = ()
+    """The columns that some rows may omit, in any mode, if the target `takes_partial_rows`.
+    The batches end with an `omitted_flag` for each, and an omitted value is null. Leave the column
+    out of that row's UPDATE or INSERT. A deleted key omits nothing. Nor does a row that follows a
+    delete of its key in the same write: it has nulls instead.
+    """
 
     @property
     def batch_schema(self) -> Any:
-        """The schema of the batches, in which every column of a merge is nullable."""
+        """The schema of the batches, in which partial columns and all of a merge are nullable."""
         from molecule.model.encoding.arrow_arrays import pa
 
-        if self.mode is not WriteMode.MERGE:
+        merges = self.mode is WriteMode.MERGE
+        flags = [*([DELETED] if merges else []), *map(omitted_flag, self.partial)]
+        if not flags:
             return self.schema
-        fields = [field.with_nullable(True) for field in self.schema]
-        return pa.schema([*fields, pa.field(DELETED, pa.bool_())])
+        fields = [
+            field.with_nullable(field.nullable or merges or field.name in self.partial)
+            for field in self.schema
+        ]
+        return pa.schema([*fields, *(pa.field(name, pa.bool_()) for name in flags)])
+
+    def omissions(self, batch: Any) -> set[frozenset[str]]:
+        """Return each set of columns that a row of a batch omits, which may be the empty set."""
+        names = [name for name in self.partial if batch[omitted_flag(name)].true_count]
+        flags = set(zip(*(batch[omitted_flag(name)].to_pylist() for name in names), strict=True))
+        return {frozenset(compress(names, row)) for row in flags} or {frozenset()}
 
 
 class TableTarget(Protocol):
