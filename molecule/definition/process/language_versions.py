@@ -257,6 +257,25 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="step",
+        types=("*.write",),
+        path="zero_dates",
+        version_1="fail",
+        version_2="set_null",
+        release_0_5="fail",
+        effect="With `set_null`, the date 0000-00-00 becomes null instead of failing its row.",
+    ),
+    Default(
+        owner="step",
+        types=("*.write",),
+        path="unbounded_decimals",
+        version_1="fail",
+        version_2="round",
+        release_0_5="fail",
+        effect="With `round`, a plain `numeric` with more decimal places than its column is "
+        "rounded instead of failing its row.",
+    ),
+    Default(
+        owner="step",
         types=("dedup", "diff"),
         path="protect",
         version_1="declared",

@@ -21,6 +21,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*.write", "format=auto"): 8,
     ("*.write", "if_exists"): 8,
     ("*.write", "if_unreadable"): 10,
+    ("*.write", "unbounded_decimals"): 10,
+    ("*.write", "zero_dates"): 10,
     ("dedup", "protect"): 10,
     ("diff", "protect"): 10,
     ("*.watch", "if_grown"): 8,

@@ -49,7 +49,9 @@ async def compare(packages: ProcessCache, order: w.TestConnection) -> AsyncItera
                 try:
                     name = _target_name(opened.process, step.component, table)
                     open_target = partial(step.component.open_table, target, name)
-                    result = await comparison.compare(source, table, open_target)
+                    result = await comparison.compare(
+                        source, table, open_target, step.component.conversions
+                    )
                 except MoleculeError as error:
                     result = comparison.unread(table.table, error.message)
                 except Exception as error:  # noqa: BLE001 - the other tables are still compared

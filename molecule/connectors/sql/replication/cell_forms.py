@@ -2,7 +2,7 @@
 
 This shares no conversion with the writes, so that a fault of theirs shows as a difference.
 
-Invariant: no value is rounded or cut to fit the target's type.
+Invariant: no value is rounded or cut to fit the target's type, unless the write declares that.
 """
 
 import base64
@@ -10,13 +10,14 @@ import datetime as dt
 import re
 import struct
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from decimal import Decimal
+from dataclasses import dataclass, replace
+from decimal import ROUND_HALF_UP, Context, Decimal
 from functools import lru_cache
 from typing import Any, Final
 
 import orjson
 
+from molecule.connectors.support.warehouses.conversions import EXACT, ZERO_DATE, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE
 from molecule.model import field_types
 from molecule.model.encoding import lossless_json
@@ -30,6 +31,7 @@ _EPOCH: Final = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
 _LOCAL_EPOCH: Final = _EPOCH.replace(tzinfo=None)
 _DAY_NS: Final = 86_400 * 10**9
 _MICROSECOND: Final = dt.timedelta(microseconds=1)
+_ROUNDING: Final = Context(prec=200, rounding=ROUND_HALF_UP)
 _BELOW_MICROSECONDS: Final = re.compile(r"\.\d{6}(\d{1,3})")
 
 
@@ -37,7 +39,7 @@ _BELOW_MICROSECONDS: Final = re.compile(r"\.\d{6}(\d{1,3})")
 class CellForm:
     """The conversions for one column. A copy is first cast to each Arrow type in `casts`."""
 
-    source: Callable[[Any], str]
+    source: Callable[[Any], str | None]
     target: Callable[[Any], str]
     casts: tuple[Any, ...] = ()
 
@@ -52,8 +54,25 @@ class CellForm:
         return _convert(self.target, array.to_pylist())
 
 
-def form_for(declared: str, field: Any) -> CellForm:
-    """Choose by the column's SQL type at the source and its Arrow field in the target."""
+def form_for(declared: str, field: Any, conversions: Conversions = EXACT) -> CellForm:
+    """Choose by the column's SQL type at the source and its Arrow field in the target.
+
+    `conversions` are those of this column; see `Conversions.for_column`.
+    """
+    form = _exact_form(declared, field)
+    if conversions.clears_zero_dates(field.type):
+        return replace(
+            form, source=lambda text: None if ZERO_DATE.fullmatch(text) else form.source(text)
+        )
+    if conversions.rounds(declared, field.type):
+        unit = Decimal(1).scaleb(-field.type.scale)
+        return replace(
+            form, source=lambda value: _number(_ROUNDING.quantize(Decimal(str(value)), unit))
+        )
+    return form
+
+
+def _exact_form(declared: str, field: Any) -> CellForm:
     from molecule.model.encoding.arrow_arrays import pa
 
     types, stored = pa.types, field.type
@@ -71,13 +90,15 @@ def form_for(declared: str, field: Any) -> CellForm:
     if any(is_kind(stored) for is_kind in kinds):
         return CellForm(_number, _number)
     names = (declared, (field.metadata or {}).get(SQL_TYPE, b"").decode())
+    if field_types.parse(names[1]).family is Family.DECIMAL:
+        return CellForm(_number, _number)
     is_json = any(field_types.parse(name).family is Family.JSON for name in names)
     if is_json and not types.is_nested(stored):
         return CellForm(_json, lambda text: _json(lossless_json.loads(text)))
     return CellForm(_text, _text)
 
 
-def _convert(convert: Callable[[Any], str], values: Sequence[Any]) -> Cells:
+def _convert(convert: Callable[[Any], str | None], values: Sequence[Any]) -> Cells:
     cells: Cells = []
     for value in values:
         try:

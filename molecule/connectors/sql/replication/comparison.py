@@ -15,6 +15,7 @@ from molecule.connectors.sql.replication.cell_forms import form_for
 from molecule.connectors.sql.replication.checksums import TableChecksum
 from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select
+from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.step import BlockingWork
 from molecule.connectors.support.warehouses.target import TableTarget
 from molecule.model.document import Batch
@@ -48,7 +49,9 @@ def unread(table: str, error: str = "") -> ComparedTable:
     )
 
 
-async def compare(source: Sql, table: TableState, open_target: OpenTarget) -> ComparedTable:
+async def compare(
+    source: Sql, table: TableState, open_target: OpenTarget, conversions: Conversions = EXACT
+) -> ComparedTable:
     """Read the target and then the source, each as of one moment. Raises `StepError`."""
     timeouts = RollingTimeouts()
     call = CallContext(
@@ -59,7 +62,9 @@ async def compare(source: Sql, table: TableState, open_target: OpenTarget) -> Co
         if schema is None:
             detail = "the target has no such table"
             return unread(table.table) | {"result": "missing", "detail": detail}
-        comparison = _Comparison(table, schema, Hasher(source) if table.hashed else None)
+        comparison = _Comparison(
+            table, schema, Hasher(source) if table.hashed else None, conversions
+        )
         work = BlockingWork(call)
 
         def read_target() -> None:
@@ -89,7 +94,9 @@ class _PageReader(ListBuilder):
 
 
 class _Comparison:
-    def __init__(self, table: TableState, schema: Any, hasher: Hasher | None) -> None:
+    def __init__(
+        self, table: TableState, schema: Any, hasher: Hasher | None, conversions: Conversions
+    ) -> None:
         self._table, self._hasher = table, hasher
         names = {name.lower(): name for name in schema.names}
         self._target_names = {
@@ -100,7 +107,11 @@ class _Comparison:
         self._absent = [name for name in table.columns if name not in self._target_names]
         self._surplus = [name for name in schema.names if name not in self._target_names.values()]
         self._forms = {
-            name: form_for(declared, schema.field(self._target_names[name]))
+            name: form_for(
+                declared,
+                schema.field(self._target_names[name]),
+                conversions.for_column(name, table.key),
+            )
             for name, declared in table.columns.items()
             if name in self._target_names
         }

@@ -1,10 +1,12 @@
 """Translate between SQL and Arrow types, and choose the type of a new column."""
 
+import math
 from collections import Counter
 from dataclasses import dataclass, field
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
 
+from molecule.connectors.support.warehouses.conversions import EXACT, ROUNDED_SCALE_MIN, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, TypeTable
 from molecule.model import field_types
 from molecule.model.encoding.arrow_arrays import pa
@@ -16,6 +18,8 @@ UNIT_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _USUAL_SCALE: Final = 18
 _SCALES: Final = sorted(range(29), key=lambda scale: abs(scale - _USUAL_SCALE))
 """The scales for a decimal without one, by preference."""
+_WHOLE_DIGITS: Final = 20
+"""The digits before the point that a column of rounded decimals has at least."""
 _DECIMAL128_DIGITS: Final = 38
 _INT64_DIGITS: Final = 19
 _INT64: Final = range(-(2**63), 2**63)
@@ -94,6 +98,7 @@ class TypeChoice:
     types: TypeTable
     declared: set[str]
     """The declared types of the column's values, with an empty string if some have none."""
+    conversions: Conversions = EXACT
     _families: set[Family] = field(default_factory=set)
     _digits: Counter[tuple[int, int]] = field(default_factory=Counter)
     """The number of values by their digits before and after the point."""
@@ -102,7 +107,10 @@ class TypeChoice:
         named = {"jsonb" if one[-1] in "]}" else one for one in self.declared if one}
         parsed = field_types.parse(field_types.widest(named))
         if parsed.family is Family.DECIMAL and (parsed.size or 0) > self.types.decimal_digits_max:
-            return FieldType(Family.DECIMAL)
+            parsed = FieldType(Family.DECIMAL)
+        is_lacking = parsed == FieldType(Family.DECIMAL) and not self.types.has_unbounded_decimals
+        if is_lacking and self.conversions.unbounded_decimals == "text":
+            return FieldType(Family.TEXT)
         return parsed
 
     @property
@@ -166,14 +174,19 @@ class TypeChoice:
 
     def _best_scale(self) -> int:
         """Return the scale that holds the most values."""
+        is_decimal = self._declared_type().family is Family.DECIMAL
+        rounds = is_decimal and self.conversions.unbounded_decimals == "round"
+        scale_max = max(self.types.decimal_digits_max - _WHOLE_DIGITS, 0)
+        scales = range(min(scale_max, max(_SCALES)), -1, -1) if rounds else _SCALES
 
         def fitting(scale: int) -> int:
             room = self.types.decimal_digits_max - scale
             counts = self._digits.items()
-            return sum(n for (before, after), n in counts if before <= room and after <= scale)
+            places = math.inf if rounds and scale >= ROUNDED_SCALE_MIN else scale
+            return sum(n for (before, after), n in counts if before <= room and after <= places)
 
         has_fractions = Family.FLOAT in self._families or any(after for _, after in self._digits)
-        return max(_SCALES, key=fitting) if has_fractions or any(self.declared) else 0
+        return max(scales, key=fitting) if has_fractions or any(self.declared) else 0
 
 
 def _needs_decimal(value: Any) -> bool:

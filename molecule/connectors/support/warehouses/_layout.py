@@ -118,7 +118,9 @@ def _choose(
     for column, names in fields.items():
         given = [each[name] for each in stated for name in names if each.get(name)]
         seen = {declared for name in names for declared in table.fields.get(name, ())}
-        choices[column] = TypeChoice(types, set(given[:1]) or seen)
+        choices[column] = TypeChoice(
+            types, set(given[:1]) or seen, survey.conversions(table, column)
+        )
     open_ = {name: one for at, one in choices.items() if one.needs_values for name in fields[at]}
     for changes in survey.changes(table) if open_ else ():
         for name, values in changes.rows.fields().items():

@@ -3,19 +3,19 @@
 Invariant: every row has been accepted or refused before the plan's batches end.
 """
 
-from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter, deque
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from itertools import pairwise
 from typing import Any, Final
 
 from molecule.component.contract import Receipt
+from molecule.connectors.support.warehouses._batch_conversion import BatchConverter, Problems
 from molecule.connectors.support.warehouses._checksum import Checksum
 from molecule.connectors.support.warehouses._layout import plan_layout
 from molecule.connectors.support.warehouses._merging import CLAIM, Merger
 from molecule.connectors.support.warehouses._staging import Staged, read_ahead
-from molecule.connectors.support.warehouses._to_arrow import to_array
 from molecule.connectors.support.warehouses.changes import Changes, Member, Origin, failed_record
 from molecule.connectors.support.warehouses.survey import Survey, TableInput
 from molecule.connectors.support.warehouses.target import (
@@ -26,24 +26,22 @@ from molecule.connectors.support.warehouses.target import (
     TypeTable,
     WriteMode,
     WritePlan,
-    omitted_flag,
     table_error,
 )
+from molecule.model.encoding import lossless_json
 from molecule.model.encoding.arrow_arrays import Array, integers, pa, pc
 from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 _VERBS: Final = {
     WriteMode.APPEND: "appended",
     WriteMode.REPLACE: "replaced with",
     WriteMode.MERGE: "merged",
 }
-_NO_COLUMN: Final = "the table has no such column; add it, rename the field or set `new_columns`"
-_NO_VALUE: Final = "the value is null or missing, which is not allowed"
 _NO_ROW: Final = "the change omits this value, and the table lacks the row; load the table again"
+_KEY_LENGTH_MAX: Final = 200
 
-_Problems = dict[int, tuple[str, str]]
-"""The column and the reason for each refused row of a batch."""
+_Key = Mapping[str, Any]
+"""The values of a row's key columns."""
 
 
 class TableLoad:
@@ -61,11 +59,11 @@ class TableLoad:
         written = pa.schema(one for one in layout.schema if one.name not in self._generated)
         self._layout = replace(layout, schema=written)
         self._defaulted = _marked(written, HAS_DEFAULT) if types.takes_partial_rows else []
-        self._omitted: set[str] = set()
-        """The columns that a converted row leaves to the table."""
+        self._converter = BatchConverter(survey, table, self._layout, types, self._defaulted)
+        self._altered: Counter[str] = Counter()
         self._staged = Staged(survey.rows.spill)
         self._checksum = Checksum(table.fields if table.mode is WriteMode.APPEND else {})
-        self._claims: list[tuple[Origin, str]] = []
+        self._claims: list[tuple[Origin, _Key, str]] = []
         self._count = 0
         self._refused: set[object] = set()
         self._first_reason = ""
@@ -87,6 +85,7 @@ class TableLoad:
 
     def _converted(self) -> Iterator[Any]:
         name, count, size_bytes = self._table.name, 0, 0
+        self._altered.clear()
         for changes in self._survey.changes(self._table):
             needs_merge = changes.truncates or changes.unchanged or any(changes.deleted)
             if needs_merge and not self._merges:
@@ -97,7 +96,7 @@ class TableLoad:
                 self._mode, self._staged = WriteMode.REPLACE, Staged(self._staged.spill)
             count += changes.count
             for origin, reason in changes.invalid:
-                self._refuse(origin, "", reason)
+                self._refuse(origin, {}, "", reason)
             if changes.rows and (batch := self._convert(changes)):
                 self.size_bytes = size_bytes = size_bytes + batch.nbytes
                 yield batch
@@ -109,43 +108,47 @@ class TableLoad:
         if self._count > len(self._refused) and self._table.fields and not self._layout.schema:
             raise table_error(name, "all values are null; give their types in `columns`")
 
-    def _refuse(self, origin: Origin, column: str, reason: str) -> None:
+    def _refuse(self, origin: Origin, key: _Key, column: str, reason: str) -> None:
         place = origin[:2] if isinstance(origin, Member) else (origin,)
         if place not in self._refused:
             reason = f"column {column}: {reason}" if column else reason
             self._first_reason = self._first_reason or reason
-            record = failed_record(origin, f"table {self._table.name}: {reason}", column)
+            # Only the message has the key, because it is protected like the row itself.
+            message = f"table {self._table.name}: {_described(key)}{reason}"
+            record = failed_record(origin, message, column)
             self._survey.rows.refuse(place[0], record, is_member=isinstance(origin, Member))
             self._refused.add(place)
 
     def _convert(self, changes: Changes) -> Any:
         count, columns = len(changes.rows), changes.rows.fields()
         self._checksum.add(columns, count)
-        problems: _Problems = {}
-        for name in filter(columns.__contains__, self._layout.unknown):
-            for at, value in enumerate(columns[name].values):
-                if value is not None and not (changes.deleted and changes.deleted[at]):
-                    problems.setdefault(at, (name, _NO_COLUMN))
-        arrays: dict[str, Array] = {}
-        deleted = _flags(changes.deleted, count)
-        for field in self._layout.schema:
-            arrays |= self._convert_column(field, changes.rows, columns, deleted, problems)
+        converted = self._converter.convert(changes, columns)
+        arrays, problems = converted.arrays, converted.problems
+        for name, altered in converted.altered.items():
+            self._altered[name] += sum(at not in problems for at in altered)
         if self._merges:
-            arrays[DELETED] = deleted
-            arrays[CLAIM] = self._claim(changes)
+            arrays[CLAIM] = self._claim(changes, columns)
         batch = pa.record_batch(arrays)
         if not problems:
             return batch
         for at, (column, reason) in sorted(problems.items()):
-            self._refuse(changes.origins[at], column, reason)
+            self._refuse(changes.origins[at], self._key_at(columns, at), column, reason)
         places = (one[:2] if isinstance(one, Member) else (one,) for one in changes.origins)
         kept = [place not in self._refused for place in places]
         for at in self._rows_of_key_changes(changes, batch, problems):
             kept[at] = at not in problems
-        return batch.filter(_flags(kept, count)) if arrays else batch
+        return batch.filter(pa.array(kept, pa.bool_())) if arrays else batch
+
+    def _key_at(self, columns: Mapping[str, Column], at: int) -> _Key:
+        key = {}
+        for column in self._layout.key:
+            names = filter(columns.__contains__, self._layout.fields.get(column, ()))
+            values = (columns[name].values[at] for name in names)
+            key[column] = next((value for value in values if value is not None), None)
+        return key
 
     def _rows_of_key_changes(
-        self, changes: Changes, batch: Any, problems: _Problems
+        self, changes: Changes, batch: Any, problems: Problems
     ) -> Iterator[int]:
         """Yield both rows of each refused key change, since no later change repairs both keys."""
         for at, (one, following) in enumerate(pairwise(changes.origins)):
@@ -153,66 +156,20 @@ class TableLoad:
             if is_refused and any(batch[n][at] != batch[n][at + 1] for n in self._layout.key):
                 yield from (at, at + 1)
 
-    def _convert_column(
-        self,
-        field: Any,
-        rows: Rows,
-        columns: Mapping[str, Column],
-        deleted: Array,
-        problems: _Problems,
-    ) -> dict[str, Array]:
-        """Return the values of one column, and its flag if rows may omit it."""
-        names = [name for name in self._layout.fields.get(field.name, ()) if name in columns]
-        is_key = self._merges and field.name in self._layout.key
-        has_flag = self._merges or field.name in self._defaulted
-        omits = is_unused = _flags((), len(rows))
-        if has_flag and not is_key:
-            omits = pc.and_not(_lacks(rows, names), deleted)
-            is_unused = pc.or_(omits, deleted)
-        if omits.true_count:
-            self._omitted.add(field.name)
-        array = pa.nulls(len(rows), field.type)
-        if names and is_unused.false_count:
-            values = _one_of(names, columns, len(rows), problems)
-            array, reasons = self._to_array(values, names[0], field, is_key=is_key)
-            for at, reason in reasons.items():
-                if not is_unused[at].as_py():
-                    problems.setdefault(at, (field.name, reason))
-            if is_unused.true_count:
-                array = array.take(pc.if_else(is_unused, None, pa.arange(0, len(rows))))
-        if array.null_count and (is_key or not field.nullable):
-            for at in pc.indices_nonzero(pc.and_not(array.is_null(), is_unused)).to_pylist():
-                problems.setdefault(at, (field.name, _NO_VALUE))
-        return {field.name: array} | ({omitted_flag(field.name): omits} if has_flag else {})
-
-    def _to_array(
-        self, values: Column, name: str, field: Any, *, is_key: bool
-    ) -> tuple[Array, dict[int, str]]:
-        source, stated = self._table.source, self._survey.settings.columns.get(name, "")
-        declared = source.columns.get(name, stated) if source else stated
-        array, reasons = to_array(values, field.with_nullable(True), declared, self._types)
-        if is_key and pa.types.is_floating(field.type):
-            nans = pc.indices_nonzero(pc.is_nan(array)).to_pylist()
-            reasons |= dict.fromkeys(nans, "a key cannot be NaN")
-        if field.name in self._layout.partition_by and not self._types.has_empty_partitions:
-            empty = (at for at, value in enumerate(values.values) if value in ("", b""))
-            reasons |= dict.fromkeys(empty, "an empty partition value would become null")
-        return array, reasons
-
     def _partial_columns(self) -> tuple[str, ...]:
         if not self._types.takes_partial_rows:
             return ()
-        names = self._defaulted if self._streams else self._omitted
+        names = self._defaulted if self._streams else self._converter.omitted
         return tuple(name for name in self._layout.schema.names if name in names)
 
-    def _claim(self, changes: Changes) -> Array:
+    def _claim(self, changes: Changes, columns: Mapping[str, Column]) -> Array:
         if not changes.unchanged:
             return pa.nulls(len(changes.rows), pa.int64())
         numbers: list[int | None] = [None] * len(changes.rows)
-        for at, columns in changes.unchanged.items():
+        for at, omitted in changes.unchanged.items():
             if not changes.deleted[at]:
                 numbers[at] = len(self._claims)
-                self._claims.append((changes.origins[at], columns[0]))
+                self._claims.append((changes.origins[at], self._key_at(columns, at), omitted[0]))
         return integers(numbers)
 
     def _merge(self) -> None:
@@ -253,6 +210,7 @@ class TableLoad:
         notes = [
             f"{_VERBS[self._mode]} {accepted} rows" if is_new else "already written",
             f"set aside {len(self._refused)}" if self._refused else "",
+            *(_alteration(layout.schema.field(name), n) for name, n in self._altered.items() if n),
             "created the table" if layout.creates and has_work and layout.schema else "",
             f"added {', '.join(layout.added)}" if layout.added and has_work and is_new else "",
             *(
@@ -320,31 +278,19 @@ def _marked(schema: Any, metadata_key: bytes) -> list[str]:
     return [field.name for field in schema if metadata_key in (field.metadata or {})]
 
 
-def _lacks(rows: Rows, names: Sequence[str]) -> Array:
-    """Return which rows have none of these fields, each of which some row has."""
-    if not names:
-        return pa.nulls(len(rows)).is_null()
-    values = rows.values() if rows.columns is None else ()
-    return _flags([one.keys().isdisjoint(names) for one in values], len(rows))
+def _described(key: _Key) -> str:
+    """Return the part of a message that names a row's key, if its table has one."""
+    parts = []
+    for name, value in key.items():
+        try:
+            text = lossless_json.dumps_outgoing(value).decode()
+        except (TypeError, UnicodeEncodeError):
+            text = ascii(value)
+        parts.append(f"{name}={text[:_KEY_LENGTH_MAX]}{'...' if text[_KEY_LENGTH_MAX:] else ''}")
+    return f"key {', '.join(parts)}: " if parts else ""
 
 
-def _flags(values: Sequence[bool], count: int) -> Array:
-    """Return booleans, which are all false if there are no `values`."""
-    return pa.array(values, pa.bool_()) if values else pa.nulls(count).is_valid()
-
-
-def _one_of(
-    names: Sequence[str], columns: Mapping[str, Column], count: int, problems: _Problems
-) -> Column:
-    """Return the values of the fields that belong to one column."""
-    if len(names) == 1:
-        return columns[names[0]]
-    values, types = [None] * count, [""] * count
-    for name in names:
-        for at, value in enumerate(columns[name].values):
-            if value is not None:
-                if values[at] is not None:
-                    reason = f"the fields {' and '.join(names)} differ only in case; rename one"
-                    problems.setdefault(at, (names[0], reason))
-                values[at], types[at] = value, columns[name].declared
-    return Column.of_typed(values, types)
+def _alteration(field: Any, count: int) -> str:
+    if pa.types.is_decimal(field.type):
+        return f"rounded {count} values in {field.name} to {field.type.scale} places"
+    return f"set {count} zero dates in {field.name} to null"

@@ -19,6 +19,10 @@ _DAY_S: Final = 86_400
 _DAYS: Final = range(-719_162, 2_932_897)
 """The years 1 to 9999, in days since 1970."""
 _DECIMAL_DIGITS: Final = 38
+_UNBOUNDED: Final = field_types.FieldType(Family.DECIMAL)
+_UNBOUNDED_FIX: Final = (
+    "; to keep any number, set `unbounded_decimals: text` and reload or recreate the table"
+)
 _CLASSES: Final = {pa.bool_(): bool, pa.float64(): float, pa.int64(): int}
 
 
@@ -47,6 +51,10 @@ def to_array(
             reasons[index] = f"the value {unfit}, and the column's type is {name}"
             if value == "":
                 reasons[index] += "; if an empty string means no value, map it to null"
+            elif (
+                pa.types.is_decimal(field.type) and field_types.parse(own or declared) == _UNBOUNDED
+            ):
+                reasons[index] += _UNBOUNDED_FIX
     return pa.array(cells, field.type), reasons
 
 

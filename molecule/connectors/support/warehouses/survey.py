@@ -8,6 +8,7 @@ from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.contract import JointPart, JointRows
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.support.warehouses.changes import ChangeReader, Changes, failed_record
+from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.replication import ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.expression.names import Names, error_in
@@ -30,6 +31,7 @@ class WriteSettings:
     partition_by: tuple[str, ...]
     columns: Mapping[str, str]
     new_columns: str
+    conversions: Conversions = field(default=EXACT, kw_only=True)
 
 
 @dataclass(slots=True)
@@ -79,6 +81,11 @@ class Survey:
         for name, part in self._parts():
             if name == table.name:
                 yield from self.settings.reader.read(part)
+
+    def conversions(self, table: TableInput, column: str) -> Conversions:
+        """Return the conversions that apply to one column."""
+        source_key = table.source.key if table.source else ()
+        return self.settings.conversions.for_column(column, (*table.key, *source_key))
 
     def _new_table(self, name: str, part: JointPart) -> TableInput:
         settings, source = self.settings, ReplicatedTable.of(part.rows.properties)

@@ -21,6 +21,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import APPENDS, Writes
 from molecule.connectors.support.warehouses.changes import ChangeReader
+from molecule.connectors.support.warehouses.conversions import CONVERSION_FIELDS, Conversions
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
 from molecule.connectors.support.warehouses.survey import Survey, TableInput, WriteSettings
@@ -64,6 +65,7 @@ _FIELDS: Final = {
         ("add", "fail", "ignore"),
         default="add",
     ),
+    **CONVERSION_FIELDS,
     "if_unreadable": Field.choice(
         "Whether a replacement should `fail` if a file watch has set aside unreadable rows of its "
         "file, or `warn` and write the other rows.",
@@ -113,6 +115,7 @@ class Write(TableStep, ListTraits):
         if self._table is not None and isinstance(self._table.shape, StringTemplate):
             parts = self._table.shape.parts
             reads_rows = not all(isinstance(one, str) or one.is_constant for one in parts)
+        self.conversions = Conversions.of(config)
         self._settings = WriteSettings(
             self.table_name,
             reads_rows,
@@ -122,6 +125,7 @@ class Write(TableStep, ListTraits):
             config.texts("partition_by"),
             columns,
             config.text("new_columns"),
+            conversions=self.conversions,
         )
         self.has_fixed_target = self._table.fixed if self._table else not reads_rows
         self.appends = mode in (None, WriteMode.APPEND)
