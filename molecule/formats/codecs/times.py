@@ -5,6 +5,7 @@ Invariant: a conversion is exact, or it raises `Misfit`.
 
 import datetime as dt
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
@@ -12,8 +13,11 @@ from typing import Any, Final
 from molecule.formats.codecs.errors import Misfit
 
 SECOND_NS: Final = 10**9
-_DAY_NS: Final = 86_400 * SECOND_NS
+DAY_NS: Final = 86_400 * SECOND_NS
 _EPOCH: Final = dt.date(1970, 1, 1).toordinal()
+_DAYS_IN_400_YEARS: Final = 146_097
+"""The period after which the calendar repeats."""
+_DISTANT: Final = re.compile(r"(?=\d{5}|.* BC$)(?!0+-)(\d{4,9})(-\d\d-\d\d.*?)( BC)?")
 _TIME: Final = re.compile(r"([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,9})0*)?)?")
 _TIMESTAMP: Final = re.compile(r"(.{10})[T ]([\d:.]+)(Z|([-+])([01]\d|2[0-3]):?([0-5]\d)?)?")
 _DURATION: Final = re.compile(
@@ -49,7 +53,7 @@ def to_time_ns(value: Any) -> int:
 
 def from_time_ns(time_ns: int) -> str:
     """Reverse `to_time_ns`."""
-    if not 0 <= time_ns < _DAY_NS:
+    if not 0 <= time_ns < DAY_NS:
         raise Misfit(f"{time_ns} nanoseconds after midnight", "a time of day")
     seconds, fraction = divmod(time_ns, SECOND_NS)
     text = f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}"
@@ -63,7 +67,7 @@ def to_timestamp_ns(value: Any, *, has_zone: bool) -> int:
         date, time, _, sign, hours, minutes = match.groups("0")
         offset_s = int(sign + hours) * 3600 + int(sign + minutes) * 60
         with suppress(Misfit):
-            return to_days(date) * _DAY_NS + to_time_ns(time) - offset_s * SECOND_NS
+            return to_days(date) * DAY_NS + to_time_ns(time) - offset_s * SECOND_NS
     if has_zone:
         raise Misfit(value, "a timestamp with a time zone, such as 2026-01-31T14:30:00Z")
     raise Misfit(value, "a timestamp without a time zone, such as 2026-01-31T14:30:00")
@@ -71,8 +75,38 @@ def to_timestamp_ns(value: Any, *, has_zone: bool) -> int:
 
 def from_timestamp_ns(timestamp_ns: int, *, has_zone: bool) -> str:
     """Reverse `to_timestamp_ns`, in UTC."""
-    days, time_ns = divmod(timestamp_ns, _DAY_NS)
+    days, time_ns = divmod(timestamp_ns, DAY_NS)
     return f"{from_days(days)}T{from_time_ns(time_ns)}{'+00:00' if has_zone else ''}"
+
+
+def is_distant(value: Any) -> bool:
+    """Return whether a value is a date or timestamp outside the years 1 to 9999."""
+    return isinstance(value, str) and _DISTANT.fullmatch(value) is not None
+
+
+def from_any_year(read: Callable[[int], str], units_per_day: int, count: int) -> str:
+    """Extend `read` to all years, in PostgreSQL's forms `10000-01-01` and `0044-03-15 BC`."""
+    try:
+        return read(count)
+    except Misfit:
+        cycles, count = divmod(count, _DAYS_IN_400_YEARS * units_per_day)
+    text = read(count)
+    year = int(text[:4]) + 400 * cycles
+    return f"{year}{text[4:]}" if year > 0 else f"{1 - year:04}{text[4:]} BC"
+
+
+def to_any_year(write: Callable[[Any], int], units_per_day: int, value: Any) -> int:
+    """Reverse `from_any_year`."""
+    try:
+        return write(value)
+    except Misfit:
+        if isinstance(value, str) and (match := _DISTANT.fullmatch(value)):
+            year = 1 - int(match[1]) if match[3] else int(match[1])
+            cycles, years = divmod(year - 2000, 400)
+            with suppress(Misfit):
+                count = write(f"{2000 + years}{match[2]}")
+                return count + cycles * _DAYS_IN_400_YEARS * units_per_day
+        raise
 
 
 def to_duration(value: Any) -> tuple[int, int, int]:

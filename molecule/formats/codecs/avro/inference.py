@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import count
 from typing import Any, Final
 
-from molecule.formats.codecs import scalars
+from molecule.formats.codecs import scalars, times
 from molecule.formats.codecs.avro.derived_schemas import (
     USUAL_PRECISION,
     field_entry,
@@ -49,9 +49,13 @@ class _Candidate:
         self._declared = declared
         self._family, self._size, self._scale = parse(declared)
         self._whole = 0
-        self._write = conversions_of(parse_type(schema_of_declared(declared))).write
+        type_ = parse_type(schema_of_declared(declared))
+        self._write = conversions_of(type_).write
+        self._has_year = type_.logical == "date" or "timestamp" in type_.logical
 
     def holds(self, values: list[Any]) -> bool:
+        if self._has_year and any(map(times.is_distant, values)):
+            return False  # Some readers, such as fastavro, would fail on the file.
         check = self._widen if self._family is Family.DECIMAL else self._write
         try:
             for value in values:

@@ -12,6 +12,12 @@ from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert
 
 _UNIT_DIGITS: Final = {"millis": 3, "micros": 6, "nanos": 9}
+_YEARS: Final = {
+    "millis": "292275055 BC to 292278993",
+    "micros": "290308 BC to 294246",
+    "nanos": "1678 to 2261",
+}
+"""The whole years that 64 bits hold in each unit."""
 _DURATION: Final = struct.Struct("<III")
 _MILLISECOND_NS: Final = 10**6
 
@@ -72,16 +78,26 @@ def _time(logical: str) -> Conversions:
     to_ns: Convert = partial(times.to_timestamp_ns, has_zone=has_zone)
     if kind == "time":
         from_ns, to_ns = times.from_time_ns, times.to_time_ns
+    else:
+        from_ns = partial(times.from_any_year, from_ns, times.DAY_NS)
+        to_ns = partial(times.to_any_year, to_ns, times.DAY_NS)
 
     def write(value: Any) -> Any:
         count, remainder = divmod(to_ns(value), unit_ns)
         if remainder:
             raise Misfit(value, f"at most {digits} fractional digits ({logical})")
         if not -(2**63) <= count < 2**63:
-            raise Misfit(value, f"a time in the years 1678 to 2261 ({logical})")
+            raise Misfit(value, f"a time in the years {_YEARS[unit]} ({logical})")
         return count
 
     return Conversions(lambda count: from_ns(count * unit_ns), write)
+
+
+def _write_date(value: Any) -> int:
+    days = times.to_any_year(times.to_days, 1, value)
+    if not -(2**31) <= days < 2**31:
+        raise Misfit(value, "a date in the years 5877641 BC to 5881579")
+    return days
 
 
 def _read_duration(content: bytes) -> str:
@@ -127,7 +143,7 @@ _BY_NAME: Final = {
     "fixed": Conversions(scalars.from_bytes, scalars.to_bytes),
     "string": Conversions(scalars.from_utf8, lambda value: scalars.to_text(value).encode()),
     "uuid": Conversions(scalars.from_utf8, lambda value: scalars.to_uuid(value).encode()),
-    "date": Conversions(times.from_days, times.to_days),
+    "date": Conversions(partial(times.from_any_year, times.from_days, 1), _write_date),
     "duration": Conversions(_read_duration, _write_duration),
     "big-decimal": Conversions(_read_big_decimal, _write_big_decimal),
 }

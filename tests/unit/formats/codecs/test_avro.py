@@ -128,6 +128,12 @@ def test_declared_types_reach_avro_and_parquet_without_a_schema() -> None:
     ("type_", "value", "content"),
     [
         (EVENT, {"Deleted": {"id": 1}}, b"\2\2"),
+        (ALL["at"], "292278994-08-17T07:12:55.807000+00:00", encode_signed(2**63 - 1)),
+        (ALL["at"], "292275056-05-16T16:47:04.192000+00:00 BC", encode_signed(-(2**63))),
+        (ALL["local"], "294247-01-10T04:00:54.775807", encode_signed(2**63 - 1)),
+        (ALL["date"], "5881580-07-11", encode_signed(2**31 - 1)),
+        (ALL["date"], "10000-01-01", encode_signed(2_932_897)),
+        (ALL["date"], "0001-12-31 BC", encode_signed(-719_163)),
         (["double", "long"], 3, b"\2\6"),
         (logical("big-decimal", "bytes"), -1.28, b"\6\2\x80\4"),
         (logical("uuid", "fixed", size=16) | {"name": "U"}, ID, UUID(ID).bytes),
@@ -157,8 +163,9 @@ def test_an_inferred_schema_holds_all_values(cells: list[Any]) -> None:
     assert values(ours(rows)) == rows
 
 
-def test_a_declared_type_gives_way_to_values_that_do_not_fit() -> None:
-    row = {"a": 2**40, "b": 123.456, "c": "soon"}
+@pytest.mark.parametrize("date", ["soon", "0044-03-15 BC", "10000-01-01"])
+def test_a_declared_type_gives_way_to_values_that_do_not_fit(date: str) -> None:
+    row = {"a": 2**40, "b": 123.456, "c": date}
     (result,) = records(ours(row, types={"a": "integer", "b": "numeric(4,2)", "c": "date"}))
     assert result.value == row
     assert result.types == {"a": "bigint", "b": "numeric(38,3)", "c": "text"}
@@ -189,6 +196,10 @@ def test_each_codec_round_trips_and_limits_its_output(codec: str, monkeypatch: A
     [
         (MONEY, 1.005, "v: expected at most 4 digits before the point and 2 after, got 1.005"),
         ("int", 2**31, "to 2147483647, got 2147483648"),
+        (ALL["date"], "5881580-07-12", "to 5881579"),
+        (ALL["date"], "10100-02-29", 'got "10100-02-29"'),
+        (ALL["date"], "0000-01-01 BC", "a date such as"),
+        (ALL["local"], "294248-01-01T00:00:00", "to 294246"),
         ("long", True, "got true"),
         ("string", None, "expected text, got null"),
         ("float", 16777217, "32-bit float"),
