@@ -16,6 +16,9 @@ class Registry:
     outage: int = 0
     """If set, the status of every response, whose body is then a proxy's page."""
     is_incompatible: bool = False
+    names_subjects: bool = False
+    """Whether the response for an ID has its subject, as in recent versions."""
+    has_contexts: bool = False
     schemas: list[dict[str, Any]] = field(default_factory=list)
     subjects: dict[str, list[int]] = field(default_factory=dict)
     requests: list[str] = field(default_factory=list)
@@ -47,14 +50,35 @@ class Registry:
                 return list(self.subjects)
             case "GET", "schemas", kind, text:
                 id_ = int(text) if kind == "ids" else UUID(text).int
-                return self.schemas[id_ - 1] if 0 < id_ <= len(self.schemas) else 40403
+                if not 0 < id_ <= len(self.schemas):
+                    return 40403
+                is_named = self.names_subjects and kind == "ids"
+                return self.schemas[id_ - 1] | (
+                    {"subject": self._owners(id_)[0]} if is_named else {}
+                )
+            case "GET", "schemas", "ids", text, "subjects" if self.has_contexts:
+                return self._owners(int(text))
+            case "GET", "schemas", "guids", text, "ids" if self.has_contexts:
+                id_ = UUID(text).int
+                return [
+                    {"context": _context(one).strip(":") or ".", "id": id_}
+                    for one in self._owners(id_)
+                ]
+            case "GET", "subjects", subject, "versions" if subject in self.subjects:
+                return list(range(1, len(self.subjects[subject]) + 1))
             case "POST", "subjects", subject, "versions":
-                if any(one["subject"] not in self.subjects for one in body.get("references") or ()):
+                needed = {
+                    _context(subject) + one["subject"] for one in body.get("references") or ()
+                }
+                if needed - self.subjects.keys():
                     return 42201
                 return 409 if self.is_incompatible else _ids(self.add(subject, **body))
             case _, "subjects", subject, *rest:
                 return self._version(subject, rest[-1] if rest else "", body)
         return 404
+
+    def _owners(self, id_: int) -> list[str]:
+        return [subject for subject, ids in self.subjects.items() if id_ in ids]
 
     def _version(self, subject: str, wanted: str, body: dict[str, Any]) -> Any:
         if subject not in self.subjects:
@@ -66,12 +90,16 @@ class Registry:
         return 40402 if wanted else 40403
 
 
+def _context(subject: str) -> str:
+    return subject[: subject.rfind(":") + 1]
+
+
 def _ids(id_: int) -> dict[str, Any]:
     return {"id": id_, "guid": str(UUID(int=id_))}
 
 
 def _stored(body: dict[str, Any]) -> dict[str, Any]:
-    names = ("schema", "schemaType", "references")
+    names = ("schema", "schemaType", "references", "ruleSet", "metadata")
     return {name: body[name] for name in names if body.get(name) and body[name] != "AVRO"}
 
 

@@ -45,6 +45,9 @@ FILES = {
     "schemas/id.yaml": b"fields: {id: {type: integer, required: true}}",
     "schemas/first.yaml": b"{protobuf: shop.proto, message: First}",
     "schemas/inner.yaml": b"{protobuf: shop.proto, message: Inner}",
+    "schemas/paid.yaml": b"{protobuf: event.proto, message: Paid}",
+    "schemas/event.proto": b"""syntax = "proto3"; message Event { map<string, string> labels = 1;
+        message Paid { int64 paid = 1; } message Refunded { int64 refunded = 1; } }""",
     "schemas/common/part.proto": b'syntax = "proto3"; message Part { string sku = 1; }',
     "schemas/shop.proto": b"""syntax = "proto3"; import "common/part.proto";
         message First { int64 id = 1; Part part = 2; }
@@ -188,6 +191,90 @@ async def test_protobuf_has_confluents_message_indexes_and_references(
     if name == "inner":
         await topic.consume("format: protobuf, schema: first, group: other", 2, 2)
         assert "expected the message type First, got Inner" in topic.accepted.kept[0].reason
+
+
+async def test_a_map_takes_a_message_index_only_in_a_compiled_schema(topic: Topic) -> None:
+    await topic.publish("format: protobuf, schema: paid", {"paid": 7})
+    await topic.publish("format: protobuf, schema: paid, registry: latest", {"paid": 7})
+    first, second, third = (b"\0\0\0\0\1\4\0%c\x08\7" % (2 * index) for index in range(3))
+    assert [one.value for one in await topic.broker.messages("t")] == [first, first]
+    class_ = GetMessageClass(load_named("paid", FILES).native.descriptor)
+    compiled = await asyncio.to_thread(ProtobufSerializer(class_, topic.peer), class_(paid=7), KEY)
+    await topic.publish(
+        "format: protobuf, schema: paid, registry: latest, subject: t-key", {"paid": 7}
+    )
+    assert (await topic.broker.messages("t"))[-1].value == compiled
+    await topic.send(second)
+    await topic.send(third)
+    assert await topic.consume("format: protobuf", 5) == [{"paid": 7}] * 3 + [{"refunded": 7}] * 2
+
+
+async def test_confluents_built_in_files_need_no_reference(topic: Topic) -> None:
+    text = """syntax = "proto3";
+        import "confluent/type/variant.proto"; import "confluent/meta.proto";
+        message M {
+          confluent.type.Variant v = 1 [(confluent.field_meta) = {rules: [{expr: "true"}]}];
+        }"""
+    topic.registry.add("t-value", schema=text, schemaType="PROTOBUF")
+    await topic.send(b"\0\0\0\0\1\0" + b"\n\x08\n\3\1\0\0\x12\1\4")
+    assert await topic.consume("format: protobuf", 1) == [
+        {"v": {"metadata": "AQAA", "value": "BA=="}}
+    ]
+
+
+@pytest.mark.parametrize("names_subjects", [True, False])
+async def test_references_stay_in_their_schemas_context(topic: Topic, names_subjects: bool) -> None:
+    topic.registry.has_contexts, topic.registry.names_subjects = True, names_subjects
+
+    def add(subject: str, name: str, inner: str, inner_subject: str) -> int:
+        references = [{"name": inner, "subject": inner_subject, "version": 1}]
+        schema = avro({"name": "of", "type": inner}, name=name)
+        return topic.registry.add(subject, schema=schema, references=references)
+
+    net, tax = ({"name": name, "type": "long"} for name in ("net", "tax"))
+    for context, fields in (("", (tax, net)), (":.eu:", (tax, net)), (":.shared:", (net, tax))):
+        topic.registry.add(f"{context}amount", schema=avro(*fields, name="Amount"))
+    add(":.shared:price", "Price", "Amount", "amount")
+    add(":.eu:line", "Line", "Price", ":.shared:price")
+    id_ = add(":.eu:t-value", "Order", "Line", "line")
+    add("unrelated", "Order", "Line", "line")
+    value = {"id": 0, "of": {"id": 0, "of": {"id": 0, "of": {"id": 0, "net": 50, "tax": 9}}}}
+    await topic.publish('format: avro, subject: ":.eu:t-value"', value)
+    content = bytes([0, 0, 0, 0, 100, 18])
+    assert (await topic.broker.messages("t"))[0].value[5:] == content
+    await topic.send(content, headers=[("__value_schema_id", b"\1" + id_.to_bytes(16))])
+    assert await topic.consume("format: avro", 2) == [value, value]
+
+
+async def test_imports_are_registered_in_the_subjects_context(topic: Topic) -> None:
+    await topic.publish('format: protobuf, schema: first, subject: ":.eu:x"', {"id": 1})
+    assert list(topic.registry.subjects) == [":.eu:common/part.proto", ":.eu:x"]
+
+
+async def test_nothing_that_a_rule_encrypts_is_published(topic: Topic) -> None:
+    rule = {"name": "hide", "type": "ENCRYPT", "mode": "WRITEREAD", "tags": ["PII"]}
+    rules = {"domainRules": [rule]}
+    tagged = avro({"name": "ssn", "type": "string", "default": "", "confluent:tags": ["PII"]})
+    add = topic.registry.add
+    add("payload", schema=avro(), ruleSet={"encodingRules": [rule | {"type": "ENCRYPT_PAYLOAD"}]})
+    add("inline", schema=tagged, ruleSet=rules)
+    add("metadata", schema=avro(), ruleSet=rules, metadata={"tags": {"Order.id": ["PII"]}})
+    references = [{"name": "Order", "subject": "inline", "version": 1}]
+    add("referenced", schema='["Order"]', ruleSet=rules, references=references)
+    for subject, versions in topic.registry.subjects.items():
+        for mode in ("latest", "register", "lookup"):
+            fields = f"format: avro, schema: id, subject: {subject}, registry: {mode}"
+            with pytest.raises(StepError, match="its rule hide requires encryption"):
+                await topic.publish(fields, {"id": 1})
+        assert len(versions) == 1
+    add("untagged", schema=avro(), ruleSet=rules)
+    add("disabled", schema=tagged, ruleSet={"domainRules": [rule | {"disabled": True}]})
+    add("gateway", schema=tagged, ruleSet=rules | {"enableAt": "GATEWAY"})
+    for subject in ("untagged", "disabled", "gateway"):
+        await topic.publish(f"format: avro, subject: {subject}", {"id": 2})
+    await topic.send(b"\0\0\0\0\1\2")
+    assert [value["id"] for value in await topic.consume("format: avro", 3, 1)] == [2, 2, 2]
+    assert "cannot decrypt" in topic.accepted.kept[0].reason
 
 
 async def test_json_schema_framing(topic: Topic) -> None:

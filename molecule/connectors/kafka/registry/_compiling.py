@@ -41,7 +41,12 @@ def decoder(registered: Registered, indexes: tuple[int, ...], reader: Schema | N
     if registered.format == "avro":
         avro = _avro(registered)
         return avro.converter(reader) if avro.type.kind == "bytes" else avro.decoder(reader)
-    descriptor = message_types(_protobuf_file(registered)).get(indexes)
+    file = _protobuf_file(registered)
+    types = message_types(file, counts_maps=True)
+    if not _is_compiled(registered):
+        # A position that the text lacks can only come from a producer that counts maps.
+        types |= message_types(file)
+    descriptor = types.get(indexes)
     if descriptor is None:
         raise InvalidConfig(f"it has no message type at the position {list(indexes)}")
     return ProtobufSchema(descriptor, {}).decoder(reader)
@@ -62,7 +67,9 @@ def encoder(registered: Registered, own: Schema | None) -> tuple[Convert, tuple[
         codec: Codec = avro
     else:
         name = own.native.descriptor.name if own and own.kind == "protobuf" else ""
-        indexes, descriptor = select_message(_protobuf_file(registered), name)
+        indexes, descriptor = select_message(
+            _protobuf_file(registered), name, counts_maps=_is_compiled(registered)
+        )
         codec = ProtobufSchema(descriptor, {})
     return lambda value: codec.encode(value, own), indexes
 
@@ -77,6 +84,11 @@ def _protobuf_file(registered: Registered) -> Any:
         return compiler.compile_file(_ROOT, {name: _source(text) for name, text in texts})
     except DecodeError:
         raise InvalidConfig("it is neither Protobuf text nor a file descriptor") from None
+
+
+def _is_compiled(registered: Registered) -> bool:
+    """Return whether the registry sent a descriptor, whose types are in the order of indexes."""
+    return isinstance(_source(registered.text), bytes)
 
 
 def _source(text: str) -> compiler.Source:

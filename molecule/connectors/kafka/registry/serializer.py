@@ -3,7 +3,7 @@
 import asyncio
 from typing import Any, Final
 
-from molecule.connectors.kafka.registry.client import NotRegistered, RegistryClient
+from molecule.connectors.kafka.registry.client import NotRegistered, RegistryClient, in_context_of
 from molecule.connectors.kafka.registry.framing import write_prefix
 from molecule.connectors.support.body_writer import BodyWriter
 from molecule.connectors.support.target_errors import refused
@@ -84,6 +84,8 @@ class Serializer:
 
         format_, versions = self._writer.format, dict[str, int]()
         root = sources(format_, schema)
+        # The step's schema may lack the tags, and must not become the subject's newest version.
+        await registry.check_unencrypted(subject, format_)
         for name, source in (*root.dependencies, (subject, root)):
             body: dict[str, Any] = {"schema": source.text}
             if format_ != "avro":  # Registries that know only Avro refuse these fields.
@@ -93,7 +95,7 @@ class Serializer:
                     for path in source.imports
                 ]
             id_, versions[name] = await registry.find(
-                name, body, may_register=self._mode != "lookup"
+                in_context_of(subject, name), body, may_register=self._mode != "lookup"
             )
         if root.is_bytes:
             content = codec_of(format_, schema).parse(content)

@@ -73,11 +73,15 @@ class ProtobufSchema(Codec):
         return message.SerializeToString(deterministic=True)
 
 
-def message_types(file: Any) -> dict[tuple[int, ...], Any]:
-    """Return the descriptors of a file's messages, by their position at each level of nesting."""
+def message_types(file: Any, *, counts_maps: bool = False) -> dict[tuple[int, ...], Any]:
+    """Return the descriptors of a file's messages, by their position at each level of nesting.
+
+    The compiler adds a nested type for each map, which takes a position only with `counts_maps`.
+    """
 
     def walk(messages: Any, named: Any, outer: tuple[int, ...]) -> Iterator[Any]:
-        for index, message in enumerate(messages):
+        counted = (one for one in messages if counts_maps or not one.options.map_entry)
+        for index, message in enumerate(counted):
             if not message.options.map_entry:
                 position, descriptor = (*outer, index), named[message.name]
                 yield position, descriptor
@@ -87,12 +91,14 @@ def message_types(file: Any) -> dict[tuple[int, ...], Any]:
     return dict(walk(declared, file.message_types_by_name, ()))
 
 
-def select_message(file: Any, name: str) -> tuple[tuple[int, ...], Any]:
+def select_message(
+    file: Any, name: str, *, counts_maps: bool = False
+) -> tuple[tuple[int, ...], Any]:
     """Return the position and descriptor of the named message. Raises `InvalidConfig`.
 
     Without a name, select the only top-level message that no other one uses.
     """
-    types = message_types(file)
+    types = message_types(file, counts_maps=counts_maps)
     used = {
         field.item.message_type
         for one in types.values()
