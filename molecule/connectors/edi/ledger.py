@@ -181,6 +181,7 @@ class Ledger:
             direction="sent",
             state="awaiting" if outgoing.awaits_acknowledgement(self.partner) else "sent",
             types=outgoing.type,
+            functional_id=outgoing.group.get("e1", ""),
             messages=len(outgoing.messages),
             detail=outgoing.detail,
         )
@@ -213,20 +214,24 @@ class Ledger:
                 error_code=error.error_code,
             ) from None
 
-    async def settle(self, verdict: Verdict) -> bool:
-        """Apply an acknowledgement. Return False if it answers nothing that was sent."""
+    async def settle(self, verdict: Verdict) -> Verdict | None:
+        """Apply an acknowledgement and return its result, or None if it matches no exchange."""
         number = _answered_number(verdict)
         if not number:
-            return False
+            return None
         _, latest = await self._counter("sent")
         is_old = number <= latest - self.partner.history
         stored = await self._rows.get(self._name("sent", number))
         if not stored:
-            return is_old and number >= self.partner.first_control_number
-        self._put(verdict.applied_to(_decode(stored), self.partner.expect), stored)
+            return verdict if is_old and number >= self.partner.first_control_number else None
+        exchange = _decode(stored)
+        if not verdict.answers(exchange):
+            return None
+        verdict = verdict.counted_against(exchange)
+        self._put(verdict.applied_to(exchange, self.partner.expect), stored)
         if is_old:
             await self._prune("sent", number)
-        return True
+        return verdict
 
     async def _counter(self, direction: str) -> tuple[str, int]:
         stored = await self._rows.get(self._counter_name(direction))

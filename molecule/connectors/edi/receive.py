@@ -318,9 +318,12 @@ def _output(
 
 async def _match(ledger: Ledger, verdict: Verdict, progress: _Progress) -> None:
     number = verdict.control_number
-    if not await ledger.settle(verdict):
-        problem = f"a {verdict.type} answers control number {number!r}, which has no exchange"
+    if (result := await ledger.settle(verdict)) is None:
+        problem = (
+            f"a {verdict.type} answers control number {number!r}, which has no exchange "
+            "with the type and number of messages that it describes"
+        )
         progress.report(problem, error_code="edi_unmatched")
-    elif verdict.state != "accepted":
-        problem = f"the partner rejected messages of interchange {number} ({verdict.detail})"
+    elif result.state != "accepted":
+        problem = f"the partner rejected messages of interchange {number} ({result.detail})"
         progress.report(problem, error_code="edi_rejected")

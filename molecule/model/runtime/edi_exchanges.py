@@ -28,6 +28,8 @@ class Exchange(BaseModel):
     number: int = 0
     """The position among the partner's exchanges in this direction."""
     control_number: str = ""
+    functional_id: str = ""
+    """The `GS01` of a sent X12 group, which its acknowledgement repeats."""
     due_at_ms: int = 0
     detail: str = ""
     effect: str = ""

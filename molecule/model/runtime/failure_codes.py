@@ -64,7 +64,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "fix the errors that the message quotes, then send those messages again",
     ),
     "edi_unmatched": (
-        "an acknowledgement names a control number that has no recorded exchange",
+        "an acknowledgement matches no recorded exchange in control number, type and count",
         "check whether the exchange was dismissed, or another system sends under the same ID",
     ),
     "schema": (

@@ -55,7 +55,7 @@ class PartnerQueries:
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
         page = heapq.nlargest(limit + 1, (each for each in keys if not cursor or each < cursor))
         items = [
-            exchanges[key].model_dump(exclude={"number", "effect", "digest"})
+            exchanges[key].model_dump(exclude={"number", "effect", "digest", "functional_id"})
             | {"key": key, "environment": environment, "state": exchanges[key].state_at(now_ms)}
             for key in (keys[position] for position in page[:limit])
         ]

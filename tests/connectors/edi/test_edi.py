@@ -291,6 +291,19 @@ async def test_a_corrected_message_is_never_acknowledged_as_a_duplicate():
         (contrl("UCI+1+SHOP+ACME+8'"), "functional", "awaiting"),
         (contrl("UCI+1+SHOP+ACME+4+2'"), "functional", "rejected"),
         (contrl("UCI+1+SHOP+ACME+7'UCM+0002+INVOIC+4'"), "functional", "partly_accepted"),
+        (functional("AK1*IN*1~AK9*E*2*1*1~"), "functional", "partly_accepted"),
+        (functional("AK1*IN*1~AK9*A*1*1*1~"), "functional", "partly_accepted"),
+        (functional("AK1*IN*1~AK5*A~AK5*E~AK9*E*2*2*1~"), "functional", "accepted"),
+        (functional("AK1*IN*1~AK9*A~"), "functional", "accepted"),
+        (contrl("UCI+1+SHOP+ACME+3'"), "functional", "partly_accepted"),
+        (contrl("UCI+1+SHOP+ACME+3'UCM+2+INVOIC:D+4'"), "functional", "partly_accepted"),
+        (contrl("UCI+1+SHOP+ACME+3'UCM+1+INVOIC+4'UCM+2+INVOIC+4'"), "functional", "rejected"),
+        (contrl("UCI+1+SHOP+ACME+7'UCF+1+SHOP+ACME+3'"), "functional", "partly_accepted"),
+        (contrl("UCI+1+SHOP+ACME+5'"), "functional", "awaiting"),
+        (contrl("UCI+1+SHOP+ACME+5'"), "receipt", "accepted"),
+        (contrl("UCI+1+SHOP+ACME+5'UCM+1+INVOIC+1'"), "functional", "partly_accepted"),
+        (contrl("UCI+1+SHOP+ACME+5'UCM+1+INVOIC+1'UCM+2+INVOIC+1'"), "functional", "accepted"),
+        (contrl("UCI+1+SHOP+ACME+6'"), "functional", "rejected"),
     ],
 )
 async def test_an_acknowledgement_settles_its_exchange(answer, expect, state):
@@ -302,6 +315,23 @@ async def test_an_acknowledgement_settles_its_exchange(answer, expect, state):
     assert shop.errors == ([] if state in ("accepted", "awaiting") else ["edi_rejected"])
     [sent] = shop.sent
     assert ("~GS*IN*SHOP*ACME*" if is_x12 else "+1++++1'UNH+0001+INVOIC:D'BGM++é'") in sent
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        functional("AK1*SH*1~AK9*A*2*2*2~"),
+        functional("AK1*SH*1~AK9*R*2*2*0~", kind="999"),
+        functional("AK1*IN*1~AK9*A*3*3*3~"),
+        contrl("UCI+1+SHOP+ACME+7'UCM+1+DESADV:D+7'"),
+    ],
+)
+async def test_an_acknowledgement_of_other_messages_with_the_same_number_settles_nothing(answer):
+    is_x12 = answer.startswith("ISA")
+    shop = Shop(standard="x12" if is_x12 else "edifact")
+    await shop.run("send", [INVOICE if is_x12 else INVOIC] * 2)
+    await shop.run("receive", answer)
+    assert (await shop.states("sent"), shop.errors) == (["awaiting"], ["edi_unmatched"])
 
 
 @pytest.mark.parametrize(
