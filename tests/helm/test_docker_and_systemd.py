@@ -164,6 +164,12 @@ def test_systemd_understands_the_unit(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
+def test_the_unit_waits_for_network_mounts_and_spills_to_a_private_folder_on_disk() -> None:
+    unit, service = UNIT_TEMPLATE.read_text(encoding="utf-8").split("[Service]")
+    assert re.search(r"^After=.*\bremote-fs\.target\b", unit, flags=re.MULTILINE)
+    assert {"Environment=TMPDIR=/var/tmp", "PrivateTmp=yes"} <= set(service.splitlines())
+
+
 def test_a_node_of_the_unit_may_write_its_backups_and_files() -> None:
     """Where the pages have them; as root owns them, a person says who may."""
     text = UNIT_TEMPLATE.read_text(encoding="utf-8")
