@@ -64,6 +64,10 @@ class TableState(_Record):
     excluded: list[str] = field(default_factory=list)
     hashed: list[str] = field(default_factory=list)
     held: list[str] = field(default_factory=list)
+    dropped_protected: list[str] = field(default_factory=list)
+    """The columns that were excluded or hashed when the table lost them."""
+    is_new: bool = False
+    """Whether the table appeared after the first start, so that no review has covered it."""
     earlier_approvals: dict[str, int] = field(default_factory=dict)
     """For each held column, the approvals that were meant for former columns of its name."""
     submitted: int = 0

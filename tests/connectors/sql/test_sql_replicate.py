@@ -90,6 +90,8 @@ async def test_a_mistyped_pattern_stops_everything(replica, field):
         (SWAP_NAMES, "people", ["version"]),
         ("ALTER TABLE people RENAME TO staff", "staff", ["id", "ssn", "version"]),
         ("CREATE TABLE backup AS SELECT * FROM people", "backup", ["ssn"]),
+        ("CREATE TABLE part AS SELECT id, ssn AS SSN FROM people", "part", ["SSN"]),
+        ("ALTER TABLE people ADD _pgroll_new_ssn DEFAULT 'secret'", "people", []),
         ("ALTER TABLE people ADD city", "people", []),
     ],
 )
@@ -126,6 +128,39 @@ async def test_an_excluded_column_with_the_name_of_a_dropped_one_is_held(
     assert replica.state("cards").held == (["note"] if is_renamed else [])
     assert replica.rows("cards")
     assert "hidden" not in repr(replica.tables)
+
+
+@pytest.mark.parametrize("field", ["exclude", "hash"])
+@pytest.mark.parametrize("loss", ["DROP TABLE people", "ALTER TABLE people DROP ssn"])
+async def test_a_name_stays_protected_in_new_tables_after_its_column_is_gone(replica, field, loss):
+    await replica.sync("CREATE TABLE known AS SELECT 'public' ssn", **{field: ["people.s*"]})
+    assert any("known.ssn is replicated" in each for each in replica.context.warnings)
+    await replica.sync(loss, **{field: []})
+    await replica.sync("CREATE TABLE later AS SELECT 1 id")
+    await replica.sync("ALTER TABLE later ADD Ssn DEFAULT 'secret'")
+    assert (replica.rows("known"), replica.rows("later")) == ([("public",)], [(1,)])
+    replica.approve("later", "Ssn")
+    await replica.sync()
+    assert replica.rows("later") == [(1, "secret")]
+
+
+async def test_shadow_tables_are_skipped_visibly_unless_they_are_named(replica):
+    long, time = "x" * 62, "20260102030405"
+    shadows = (
+        *("_people_new", "__People_old", "_people_gho", "_people_del", f"_people_{time}_del"),
+        *("_people_chkpnt", "lhmn_people", "lhma_2026_01_02_03_04_05_006_people", "n!people"),
+        *(f"_vt_vrp_{'a' * 32}_{time}_", f"_vt_HOLD_{'a' * 32}_{time}", "__osc_chg_people"),
+        *("pgosc_st_people_0a1b2c", "_pgroll_del_people", f"_{long}_", f"_{long[:59]}_del"),
+    )
+    ordinary = "people_new", "_whats_new"
+    tables = (f'CREATE TABLE "{name}" AS SELECT 1 id' for name in (*shadows, *ordinary, long))
+    await replica.sync(*tables, tables=["*", "!x*"])
+    assert replica.tables.keys() == {"people", *ordinary}
+    for name in shadows:
+        assert f'add "{name}" to `tables`' in replica.state(name).error
+    await replica.sync("CREATE TABLE whats (id)", tables=["*", "_PEOPLE_new"])
+    assert replica.rows("_people_new") == [(1,)]
+    assert replica.state("_whats_new").phase == "replicating"
 
 
 async def test_an_approval_loads_existing_values_and_applies_to_one_column(replica):

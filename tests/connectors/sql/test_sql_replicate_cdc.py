@@ -114,6 +114,28 @@ async def test_a_float_keeps_its_stored_value(replica):
 
 
 @on_both
+async def test_an_online_schema_change_leaks_nothing_and_the_table_continues(replica):
+    await replica.sync("ALTER TABLE a ADD ssn text", tables=["*"], exclude=["a.ssn"])
+    await replica.sync(
+        "CREATE TABLE _a_new (id int PRIMARY KEY, ssn text)",
+        "INSERT INTO _a_new VALUES (1, 'secret')",
+    )
+    await replica.sync("ALTER TABLE a RENAME TO _a_old", "ALTER TABLE _a_new RENAME TO a")
+    writes = await replica.sync("DROP TABLE _a_old", "INSERT INTO a VALUES (2, 'secret')")
+    assert writes == [("a", "merge", 1)]
+    assert (replica.tables.keys(), replica.rows("a")) == ({"a", "b"}, [(1,), (2,)])
+    with pytest.raises(KeyError):
+        replica.lag_ms("_a_new")
+
+
+async def test_a_shadow_column_takes_the_place_of_an_excluded_one(replica):
+    await replica.sync("ALTER TABLE a ADD n int DEFAULT 7", exclude=["a.note"])
+    assert await replica.sync("ALTER TABLE a ADD _pgroll_new_note text DEFAULT 'secret'") == []
+    await replica.sync("ALTER TABLE a DROP note", "ALTER TABLE a RENAME _pgroll_new_note TO note")
+    assert replica.rows("a") == [(1, 7)]
+
+
+@on_both
 async def test_a_crash_at_any_point_submits_each_change_once(replica, monkeypatch):
     monkeypatch.setattr(change_log, "_BATCH_ROWS", 2)
     monkeypatch.setattr(replicator, "_BUFFER_BYTES_MAX", 1)

@@ -10,7 +10,8 @@ from fnmatch import fnmatchcase
 from itertools import pairwise
 
 from molecule.connectors.sql.replication.catalog import SourceTable
-from molecule.model.runtime.replicated_tables import TableState
+from molecule.connectors.sql.replication.trigger import shadow_tables
+from molecule.model.runtime.replicated_tables import Phase, TableState
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +33,30 @@ class Selection:
             for one in self.tables
         )
 
+    def skip_reason(self, table: SourceTable, known: TableState, names: Collection[str]) -> str:
+        """Return why a selected table is left out, or "". `names` are those of all tables."""
+        if known.source_columns and known.phase not in (Phase.DROPPED, Phase.HELD):
+            return ""
+        tool = shadow_tables.tool_of(table, names)
+        exact = table.name.lower(), table.qualified_name.lower()
+        if tool is None or any(one.lower() in exact for one in self.tables):
+            return ""
+        return (
+            f"its name is that of a working table of {tool}; if it is an ordinary table, add "
+            f'"{table.name}" to `tables`'
+        )
+
+    def protected_names(
+        self, tables: Iterable[SourceTable], known: Iterable[TableState]
+    ) -> set[str]:
+        """Return the names, in lower case, of the columns that are protected in any table."""
+        names = {name for table in tables for name in _columns((*self.exclude, *self.hash), table)}
+        for state in known:
+            names.update(state.excluded, state.hashed, state.dropped_protected)
+            if state.columns:  # A table that is held as a whole reveals nothing about one column.
+                names.update(state.held)
+        return set(map(str.lower, names))
+
     def target(self, table: SourceTable) -> str:
         """Return a name that every target accepts."""
         return self.prefix + re.sub(r"\W", "_", table.name.lower())
@@ -42,18 +67,31 @@ class Selection:
         return [one for one in patterns if not any(_columns([one], table) for table in tables)]
 
     def classify(
-        self, table: SourceTable, known: TableState, others: Iterable[TableState] | None
+        self,
+        table: SourceTable,
+        known: TableState,
+        others: Iterable[TableState] | None,
+        protected_names: Collection[str],
     ) -> TableState:
         """Return a table's state with its current columns. `others` is None at the first start."""
+        if shadows := set(filter(shadow_tables.is_shadow_column, table.columns)):
+            columns = {name: kind for name, kind in table.columns.items() if name not in shadows}
+            table = replace(table, columns=columns)
         excluded = _columns(self.exclude, table)
         hashed = [name for name in _columns(self.hash, table) if name not in excluded]
         added = table.columns.keys() - known.source_columns.keys()
         doubtful = _possibly_renamed(table, known, added)
         if not table.column_ids:
             doubtful |= _possibly_replaced(table, known, is_strict=self.holds_new_columns)
+        doubtful -= {name for name, _ in table.column_ids.items() & known.column_ids.items()}
+        is_new = known.is_new or known.phase in (Phase.DROPPED, Phase.HELD)
         if not known.source_columns:
+            is_new = others is not None
             for other in others or ():
                 doubtful |= _possibly_copied(table, other)
+        if is_new:
+            doubtful |= {name for name in added if name.lower() in protected_names}
+        once_protected = {*known.dropped_protected, *known.excluded, *known.hashed}
         held = {*known.held, *doubtful.difference(hashed)}
         if self.holds_new_columns and (others is not None or known.source_columns):
             held |= added
@@ -63,6 +101,8 @@ class Selection:
             column_ids=table.column_ids,
             excluded=excluded,
             hashed=hashed,
+            is_new=is_new,
+            dropped_protected=sorted(once_protected - table.columns.keys()),
             held=[name for name in table.columns if name in held and name not in excluded],
         )
 

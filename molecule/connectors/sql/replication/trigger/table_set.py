@@ -28,6 +28,8 @@ class TableSet:
         """The tables that take changes from the log, by their qualified names."""
         self.matched_patterns: list[str] = []
         self._unmatched: list[str] = []
+        self._all_names: set[str] = set()
+        """The names of the source's tables, including those that are not selected."""
 
     def __iter__(self) -> Iterator[Table]:
         return iter(self._tables.values())
@@ -42,7 +44,13 @@ class TableSet:
     async def read_catalog(self) -> dict[str, SourceTable]:
         """Return the selected tables. Raises `StepError` if a pattern seems to be mistyped."""
         selection = self._selection
-        found = await read_tables(self._client, selection.includes, self._settings.timeout_s)
+        self._all_names = set(self._tables)
+
+        def includes(table: SourceTable) -> bool:
+            self._all_names.add(table.table)
+            return selection.includes(table)
+
+        found = await read_tables(self._client, includes, self._settings.timeout_s)
         if not found and not self._tables:
             raise setup_error(
                 f"tables: no table matches {', '.join(selection.tables)}; write SCHEMA.TABLE for "
@@ -68,14 +76,7 @@ class TableSet:
     async def refresh(self, publication: Publication | None, log: str) -> None:
         """Give each table its current columns and plan, or the reason why it has none."""
         found = await self.read_catalog()
-        known = [table.state for table in self] or None
-        for name in self._tables.keys() - found.keys():
-            self._tables[name].stop(Phase.DROPPED)
-        for name, source in found.items():
-            if name not in self._tables:
-                self._tables[name] = await Table.read(self._context, name)
-            await self._classify(self._tables[name], source, known)
-        chosen = self._choose_plans(found)
+        chosen = self._choose_plans(await self._select(found))
         captured = [plan.source for plan in chosen if plan.method is Method.CDC]
         errors = await publication.publish(captured) if publication else {}
         self.captured = {}
@@ -90,8 +91,27 @@ class TableSet:
             if plan.method is Method.CDC:
                 self.captured[plan.source.qualified_name] = table
 
+    async def _select(self, found: dict[str, SourceTable]) -> dict[str, SourceTable]:
+        """Classify the columns of each table, and return the tables that are not skipped."""
+        known, selected = [table.state for table in self], {}
+        protected = self._selection.protected_names(found.values(), known)
+        for name in self._tables.keys() - found.keys():
+            self._tables[name].stop(Phase.DROPPED)
+            if not self._tables[name].state.source_columns:  # It was skipped, and has no copy.
+                await self._tables.pop(name).save()
+        for name, source in found.items():
+            if name not in self._tables:
+                self._tables[name] = await Table.read(self._context, name)
+            table = self._tables[name]
+            if reason := self._selection.skip_reason(source, table.state, self._all_names):
+                table.stop(Phase.HELD, reason)
+            else:
+                await self._classify(table, source, known or None, protected)
+                selected[name] = source
+        return selected
+
     async def _classify(
-        self, table: Table, source: SourceTable, known: list[TableState] | None
+        self, table: Table, source: SourceTable, known: list[TableState] | None, protected: set[str]
     ) -> None:
         selection, before = self._selection, table.state
         if self._unmatched and not before.source_columns:
@@ -103,7 +123,7 @@ class TableSet:
                     self._context.report_warning(
                         f"{table.name}.{name} is left out, because the log lacks generated columns"
                     )
-        state = await table.release_approved(selection.classify(source, before, known))
+        state = await table.release_approved(selection.classify(source, before, known, protected))
         columns = state.columns
         table.state = replace(
             state,
@@ -116,6 +136,12 @@ class TableSet:
                 f"table {table.name} has new or renamed columns that are held: {', '.join(held)}; "
                 "add them to `exclude`, or run `molecule replication approve`"
             )
+        for name in sorted(columns.keys() - before.source_columns.keys() - set(state.hashed)):
+            if name.lower() in protected:
+                self._context.report_warning(
+                    f"{table.name}.{name} is replicated, although another table's column of that "
+                    f'name is protected; to protect both, use the pattern "*.{name}"'
+                )
 
     def _choose_plans(self, found: dict[str, SourceTable]) -> list[Plan]:
         chosen: list[Plan] = []
