@@ -155,6 +155,7 @@ COMPONENTS: Final[dict[str, int]] = {
     **dict.fromkeys(("singer.tap", "singer.discover", "singer.write"), 8),
     "sql.describe": 8,
     "sql.replace": 10,
+    "sql.write": 10,
     **dict.fromkeys(("xml.split", "xml.combine"), 8),
 }
 """The rules version that added each step, operation or trigger type. A node with older software

@@ -44,6 +44,7 @@ from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.pools.settings import SESSIONS_MAX
 from molecule.connectors.support.pools.slots import SlotPool
 from molecule.connectors.support.unreachable import unreachable
+from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
@@ -195,6 +196,11 @@ class Sql:
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self.dialect: Dialect = _create_dialect(settings, credential)
+        self.type_table = TypeTable(
+            takes_partial_rows=True,
+            converts_values=True,
+            has_unbounded_decimals=not isinstance(self.dialect, Mysql),
+        )
         self.slots = SlotPool(settings.integer("pool"))
         self.configured_rows_max = (
             settings.integer("rows_max") if settings.has("rows_max") else None

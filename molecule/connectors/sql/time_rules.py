@@ -86,11 +86,16 @@ def with_time_rules(
     return follow
 
 
+def warn(warning: str) -> None:
+    """Add a warning to the reply of the current step."""
+    _WARNINGS.get().add(warning)
+
+
 def applies_offset(name: str) -> bool:
     """Return whether a field's offset is converted to UTC instead of being dropped."""
     rule = _RULES.get().time_offsets
     if rule == "warn":
-        _WARNINGS.get().add(
+        warn(
             f"warning: {name} lost its offset from UTC in a timestamp without a time zone; set "
             "`time_offsets` to `utc` or `drop`"
         )
@@ -127,4 +132,4 @@ def check_date(name: str, text: str) -> None:
     if _RULES.get().ambiguous_dates == "fail":
         message = f"{name}: the date {date!r} can be read in two ways; {fix}"
         raise data_error(message, field=name, cause=FailureCause.BAD_DATE)
-    _WARNINGS.get().add(f"warning: {name} has a date that can be read in two ways; {fix}")
+    warn(f"warning: {name} has a date that can be read in two ways; {fix}")

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.contract import CallContext, RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
+from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, EFFECTS_TABLE
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT, LOCK_ROWS, Postgresql
 from molecule.connectors.sql.prepared.session import Session
@@ -69,6 +69,22 @@ async def claim(client: Sql, connection: "AsyncConnection", call: CallContext) -
     return await client.claim_effect_key(connection, call.effect_key)
 
 
+async def exists(client: Sql, connection: "AsyncConnection") -> bool:
+    """Return whether a claim needs no new table, whose creation would commit in MySQL."""
+    names = (EFFECTS_TABLE, ANSWERS_TABLE) if isinstance(client.dialect, Mysql) else [EFFECTS_TABLE]
+    return all([await client.dialect.read_columns(connection, name) for name in names])
+
+
+async def create(client: Sql, connection: "AsyncConnection") -> None:
+    """Create the tables that a claim needs."""
+    await client.dialect.claim_effect_key(connection, _CREATION_KEY)
+
+
+async def is_claimed(client: Sql, connection: "AsyncConnection", key: str) -> bool:
+    """Return whether a write has committed this key of its own."""
+    return bool(await _existing(client, connection, [key]))
+
+
 async def claim_if_new(session: Session) -> bool:
     """Claim the key of a prepared write if it is certainly new. Otherwise, `claim` must decide."""
     call, keys, bounds = session.call, session.call.row_keys, ["", ""]
@@ -114,7 +130,7 @@ async def _lock(
         remaining_s = call.deadline - asyncio.get_running_loop().time()
         await client.dialect.begin_writing(connection, min(call.timeout_s, remaining_s))
     if not await client.dialect.read_columns(connection, EFFECTS_TABLE):
-        await client.dialect.claim_effect_key(connection, _CREATION_KEY)
+        await create(client, connection)
     if keys.scope:
         await client.dialect.lock_row(connection, _lock_name(keys))
         # An attempt that lost its lease while it waited must not rely on being the first.

@@ -12,12 +12,30 @@ from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.statement import Statement
+from molecule.model.document import Batch
 from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _SQLITE_PROGRESS_STEPS: Final = 100_000
+
+
+class PageReader(ListBuilder):
+    """Passes on the pages of a result, and keeps none."""
+
+    def __init__(self, on_page: Callable[[Mapping[str, Column], int], None]) -> None:
+        super().__init__(self._refuse)
+        self._on_page = on_page
+
+    def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
+        """Pass on one page."""
+        del size_bytes
+        self._on_page(columns, count)
+
+    def _refuse(self, _rows: Rows) -> Batch:
+        raise AssertionError("a page reader stores no rows")
 
 
 async def read_all(

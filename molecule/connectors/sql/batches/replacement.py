@@ -7,13 +7,15 @@ Invariant: replacements of one table run one at a time, so their rows never mix.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from molecule.component.contract import CallContext, Receipt
 from molecule.connectors.sql.batches import tables, writing
 from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.batches.table_writer import TableWriter
 from molecule.connectors.sql.batches.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name, statement_error
@@ -22,6 +24,9 @@ from molecule.connectors.sql.rows import table_clause
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,26 +98,59 @@ class Replacement:
                     yield refusal
 
     async def _attempt(self, portion: Portion, *, deletes_parents: bool) -> StepError | None:
-        writer, uncounted = self._writer, self._writer.counts.uncounted
-        savepoint = await writer.connection.begin_nested()
-        try:
+        async def write() -> None:
             if deletes_parents and portion.parents is not None:
                 await self.delete(portion.parents)
             await writing.write_list(self.write, portion.rows)
-        except Exception as failure:
-            error = (
-                failure
-                if isinstance(failure, MoleculeError)
-                else writer.dialect.classify_error(failure, committing=False)
-            )
-            if not isinstance(error, StepError) or error.error_class is not ErrorClass.DATA:
-                raise
-            await savepoint.rollback()
-            writer.counts.uncounted = uncounted
-            return error
-        await savepoint.commit()
-        self.inserted += len(portion.rows)
-        return None
+
+        error = await data_error_of(self._writer, write)
+        if error is None:
+            self.inserted += len(portion.rows)
+        return error
+
+
+async def data_error_of(
+    writer: TableWriter, write: Callable[[], Awaitable[None]]
+) -> StepError | None:
+    """Run a write. If it fails on its data, undo only that write and return the error."""
+    uncounted, savepoint = writer.counts.uncounted, await writer.connection.begin_nested()
+    try:
+        await write()
+    except Exception as failure:
+        error = (
+            failure
+            if isinstance(failure, MoleculeError)
+            else writer.dialect.classify_error(failure, committing=False)
+        )
+        if not isinstance(error, StepError) or error.error_class is not ErrorClass.DATA:
+            raise
+        await savepoint.rollback()
+        writer.counts.uncounted = uncounted
+        return error
+    await savepoint.commit()
+    return None
+
+
+async def check_transactional(writer: TableWriter) -> None:
+    """Raise `StepError` if a rollback would not undo the writes to an existing table."""
+    if writer.columns and not await writer.can_roll_back():
+        raise statement_error(
+            f"{writer.table} has no transactions, so a failure would leave it half replaced; "
+            "name a table instead of a view, or run `ALTER TABLE ... ENGINE = InnoDB`"
+        )
+
+
+async def lock_table(
+    client: Sql, connection: "AsyncConnection", table: str, call: CallContext
+) -> None:
+    """Exclude other replacements until the commit. Call this before any write."""
+    if connection.info.get(HAS_SNAPSHOT):
+        # A snapshot would hide the rows of the replacement that this one has waited for.
+        await connection.rollback()
+        await connection.execution_options(isolation_level="READ COMMITTED")
+        remaining_s = call.deadline - asyncio.get_running_loop().time()
+        await client.dialect.begin_writing(connection, min(call.timeout_s, remaining_s))
+    await client.dialect.lock_row(connection, f"replace {split_table_name(table)[1]}")
 
 
 @asynccontextmanager
@@ -121,18 +159,7 @@ async def replacing(
 ) -> AsyncIterator[Replacement]:
     """Start a replacement, and commit it after the block."""
     async with table.transaction(client, call, Rows(0)) as write:
-        connection = write.writer.connection
-        if write.writer.columns and not await write.writer.can_roll_back():
-            raise statement_error(
-                f"{table.name} has no transactions, so a failure would leave it half replaced; "
-                "name a table instead of a view, or run `ALTER TABLE ... ENGINE = InnoDB`"
-            )
-        if connection.info.get(HAS_SNAPSHOT):
-            # A snapshot would hide the rows of the replacement that this one has waited for.
-            await connection.rollback()
-            await connection.execution_options(isolation_level="READ COMMITTED")
-            remaining_s = call.deadline - asyncio.get_running_loop().time()
-            await client.dialect.begin_writing(connection, min(call.timeout_s, remaining_s))
-        await client.dialect.lock_row(connection, f"replace {split_table_name(table.name)[1]}")
+        await check_transactional(write.writer)
+        await lock_table(client, write.writer.connection, table.name, call)
         yield Replacement(write)
         call.before_send()  # An owner that has lost its lease must not overwrite a newer list.

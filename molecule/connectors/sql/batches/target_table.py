@@ -153,7 +153,7 @@ class TargetTable:
             if plan.columns == earlier:
                 break
         if plan.columns or self.creates:
-            await tables.computed(len(rows), partial(self._add_changes, plan, rows, _load_of(call)))
+            await tables.computed(len(rows), partial(self._add_changes, plan, rows, load_of(call)))
         return plan
 
     def _add_changes(self, plan: _Plan, rows: Rows, load: str) -> None:
@@ -192,7 +192,7 @@ class TargetTable:
             try:
                 async with self._editing(client, call, rows) as (editor, latest):
                     if name in latest.widened:
-                        notes += await _widen(editor, name, latest.own[name], latest.widened[name])
+                        notes += await widen(editor, name, latest.own[name], latest.widened[name])
             except StepError as error:
                 if error.error_class is ErrorClass.TRANSIENT_DEFINITE:
                     raise
@@ -254,7 +254,8 @@ def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
     )
 
 
-async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> list[str]:
+async def widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> list[str]:
+    """Widen a column, and return a description of that."""
     # Other writers may have stored values that the column's comment does not describe.
     is_long = f"NOT BETWEEN -{SAFE_INTEGER_MAX} AND {SAFE_INTEGER_MAX}"
     if old.name is Guess.NULL and await editor.has_value(name, "IS NOT NULL"):
@@ -269,7 +270,7 @@ async def _widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> 
     return [f"widened {name} to {new.name}"]
 
 
-def _load_of(call: CallContext) -> str:
+def load_of(call: CallContext) -> str:
     """Return a short name that all requests of an execution and of its retries share."""
     origin = call.effect_key.partition("/")[0]
     if execution_ids.created_at_ms(origin) is None and call.cluster is not None:

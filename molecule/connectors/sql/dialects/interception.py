@@ -20,6 +20,8 @@ class Interception(NamedTuple):
     has_rules: bool = False
     is_readable: bool = True
     """Whether the user may read all columns."""
+    overrides_identity: bool = False
+    """Set by a writer whose values must replace those of an identity that is GENERATED ALWAYS."""
 
     @classmethod
     def of(cls, connection: "AsyncConnection", table: str) -> "Interception":

@@ -183,14 +183,15 @@ def _mysql(connection: "Connection", includes: _Filter) -> list[SourceTable]:
         table.version = str(created)
     for name, column, index, kind, declared in connection.exec_driver_sql(_MYSQL_COLUMNS):
         if name in tables:
-            tables[name].columns[column] = _mysql_type(kind, declared)
+            tables[name].columns[column] = mysql_type(kind, declared)
             tables[name].version += declared
             if index == "PRI":
                 tables[name].key.append(column)
     return list(filter(includes, tables.values()))
 
 
-def _mysql_type(kind: str, declared: str) -> str:
+def mysql_type(kind: str, declared: str) -> str:
+    """Return the type of a column's documents, given its `data_type` and `column_type`."""
     if kind == "decimal":
         return declared.partition(" ")[0].replace("decimal", "numeric")
     if kind == "bigint" and "unsigned" in declared:

@@ -18,9 +18,9 @@ from typing import Any, Final
 import orjson
 
 from molecule.connectors.support.warehouses.conversions import EXACT, ZERO_DATE, Conversions
-from molecule.connectors.support.warehouses.target import SQL_TYPE
+from molecule.connectors.support.warehouses.target import SQL_TYPE, VERBATIM
 from molecule.model import field_types
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import json_nulls, lossless_json
 from molecule.model.encoding.exact_number import shortest_single
 from molecule.model.field_types import Family
 
@@ -42,6 +42,7 @@ class CellForm:
     source: Callable[[Any], str | None]
     target: Callable[[Any], str]
     casts: tuple[Any, ...] = ()
+    is_verbatim: bool = False
 
     def of_source(self, values: Sequence[Any]) -> Cells:
         """Convert document values."""
@@ -49,6 +50,10 @@ class CellForm:
 
     def of_target(self, array: Any) -> Cells:
         """Convert an Arrow array."""
+        if self.is_verbatim:
+            from molecule.connectors.support.warehouses._verbatim import decode
+
+            return _convert(self.target, json_nulls.cells_of(decode(array)))
         for type_ in self.casts:
             array = array.cast(type_)
         return _convert(self.target, array.to_pylist())
@@ -59,13 +64,15 @@ def form_for(declared: str, field: Any, conversions: Conversions = EXACT) -> Cel
 
     `conversions` are those of this column; see `Conversions.for_column`.
     """
-    form = _exact_form(declared, field)
-    if conversions.clears_zero_dates(field.type):
+    from molecule.connectors.support.warehouses._verbatim import value_type
+
+    form, type_ = _exact_form(declared, field), value_type(field, declared)
+    if conversions.clears_zero_dates(type_):
         return replace(
             form, source=lambda text: None if ZERO_DATE.fullmatch(text) else form.source(text)
         )
-    if conversions.rounds(declared, field.type):
-        unit = Decimal(1).scaleb(-field.type.scale)
+    if conversions.rounds(declared, type_):
+        unit = Decimal(1).scaleb(-type_.scale)
         return replace(
             form, source=lambda value: _number(_ROUNDING.quantize(Decimal(str(value)), unit))
         )
@@ -76,6 +83,8 @@ def _exact_form(declared: str, field: Any) -> CellForm:
     from molecule.model.encoding.arrow_arrays import pa
 
     types, stored = pa.types, field.type
+    if VERBATIM in (field.metadata or {}):
+        return _database_form(declared, field.metadata[SQL_TYPE].decode())
     if types.is_timestamp(stored) or types.is_time(stored):
         unit = _NANOSECONDS[stored.unit]
         parse = _time if types.is_time(stored) else _instant
@@ -96,6 +105,29 @@ def _exact_form(declared: str, field: Any) -> CellForm:
     if is_json and not types.is_nested(stored):
         return CellForm(_json, lambda text: _json(lossless_json.loads(text)))
     return CellForm(_text, _text)
+
+
+def _database_form(*declared: str) -> CellForm:
+    """Choose by the SQL types of the source and of a database, which returns document values."""
+    families = [field_types.parse(name).family for name in declared]
+    for kinds, form in (
+        ({Family.INTEGER, Family.DECIMAL, Family.FLOAT, Family.BOOLEAN}, _number),
+        ({Family.DATE, Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE}, _instant),
+        ({Family.TIME}, _time),
+    ):
+        if kinds.intersection(families):
+            return CellForm(form, form, is_verbatim=True)
+    if Family.JSON not in families and families[0] is not Family.UNKNOWN:
+        return CellForm(_text, _text, is_verbatim=True)
+    source, target = (_json if one is Family.JSON else _json_or_its_text for one in families)
+    return CellForm(source, target, is_verbatim=True)
+
+
+def _json_or_its_text(value: Any) -> str:
+    try:
+        return _json(lossless_json.loads(value) if type(value) is str else value)
+    except ValueError:
+        return _json(value)
 
 
 def _convert(convert: Callable[[Any], str | None], values: Sequence[Any]) -> Cells:

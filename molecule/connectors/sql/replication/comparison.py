@@ -7,9 +7,8 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches.reading import read_all
+from molecule.connectors.sql.batches.reading import PageReader, read_all
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replication.cell_forms import form_for
 from molecule.connectors.sql.replication.checksums import TableChecksum
@@ -18,10 +17,8 @@ from molecule.connectors.sql.replication.reading import select
 from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.step import BlockingWork
 from molecule.connectors.support.warehouses.target import TableTarget
-from molecule.model.document import Batch
 from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import EffectKey
 from molecule.model.responses.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import TableState
@@ -73,24 +70,9 @@ async def compare(
                 comparison.add_target(batch)
 
         await work.run(read_target)
-    reader = _PageReader(comparison.add_source)
+    reader = PageReader(comparison.add_source)
     await read_all(source, select(source.dialect, table), {}, call, builder=reader)
     return comparison.result()
-
-
-class _PageReader(ListBuilder):
-    """Passes on the pages of a result, and keeps none."""
-
-    def __init__(self, on_page: Callable[[Mapping[str, Column], int], None]) -> None:
-        super().__init__(self._refuse)
-        self._on_page = on_page
-
-    def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
-        del size_bytes
-        self._on_page(columns, count)
-
-    def _refuse(self, _rows: Rows) -> Batch:
-        raise AssertionError("a comparison stores no rows")
 
 
 class _Comparison:

@@ -2,20 +2,27 @@
 
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.statement import Statement
+from molecule.model.field_types import FieldTypes
 from molecule.model.runtime.replicated_tables import TableState
 
 
 def select(dialect: Dialect, table: TableState) -> Statement:
     """Return the query, which names no excluded or held column. The caller hashes its result."""
+    types = {name: table.source_columns[name] for name in table.columns}
+    return select_columns(dialect, table.source, types)
+
+
+def select_columns(dialect: Dialect, source: str, types: FieldTypes) -> Statement:
+    """Return the query for the exact values of some columns of a quoted table."""
     empty = Statement.of("")
 
     def selected(name: str) -> str:
         quoted = dialect.result_column(name, empty)
         # Without the qualifier, SQLite takes the quoted name of a missing column for a string.
         value = f"t.{quoted}"
-        if table.source_columns[name] == "real":
+        if types[name] == "real":
             value = dialect.exact_single(value)
         return f"{value} AS {quoted}"
 
-    columns = ", ".join(map(selected, table.columns))
-    return empty.rewritten(f"SELECT {columns} FROM {table.source} t")  # noqa: S608 - quoted names from the catalog
+    columns = ", ".join(map(selected, types))
+    return empty.rewritten(f"SELECT {columns} FROM {source} t")  # noqa: S608 - quoted names from the catalog

@@ -1,6 +1,6 @@
 """Choose the SQL type of a new column, from its type at the source or else from its values.
 
-Invariant: a source's type name is only looked up. No part of it but digits reaches a statement.
+Invariant: a source's type name is only looked up. Only known words and digits reach a statement.
 """
 
 import re
@@ -60,6 +60,13 @@ _NAMES: Final[Mapping[str, Spellings]] = {
     for name in names.split(",")
 }
 _MODIFIERS: Final = re.compile(r"\(([0-9]{1,8})(?:, ?([0-9]{1,4}))?\)")
+_COORDINATES: Final = ("point", "line", "lseg", "box", "circle")
+_POSTGRESQL_ONLY: Final = re.compile(
+    r"(?:(?:character|bit|bit varying)\([0-9]{1,8}\)|time(?:stamp)?\([0-6]\) with(?:out)? time zone"
+    r"|interval(?: (?:year|month|day|hour|minute|second|to))*(?:\([0-6]\))?"
+    r"|(?:int4|int8|num|ts|tstz|date)(?:multi)?range|bit varying|inet|cidr|macaddr8?|money|xml"
+    rf"|tsvector|tsquery|jsonpath|pg_lsn|oid|path|polygon|{'|'.join(_COORDINATES)})(?:\[\])?"
+)
 _POSTGRESQL_DIGITS_MAX: Final = 1_000
 _POSTGRESQL_LENGTH_MAX: Final = 10_485_760
 _MYSQL_DIGITS_MAX: Final = 65
@@ -152,6 +159,15 @@ def from_declared(declared: str) -> Spellings | None:
         # MySQL limits the total length of a table's VARCHAR columns.
         return _TEXT._replace(postgresql=f"varchar({size})")
     return _NAMES.get(name)
+
+
+def exactly_declared(declared: str) -> Spellings | None:
+    """Work like `from_declared`, but keep each of PostgreSQL's built-in types as it is."""
+    general = from_declared(declared)
+    if not _POSTGRESQL_ONLY.fullmatch(declared):
+        return general
+    is_list = declared.endswith(("[]", "multirange")) or declared in _COORDINATES
+    return (general or (_JSON if is_list else _TEXT))._replace(postgresql=declared)
 
 
 def _decimal(digits: int, scale: int) -> Spellings:

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from molecule.connectors.sql.batches.postgresql.loops import literal
 from molecule.connectors.sql.dialects.base import statement_error
-from molecule.connectors.sql.schema.column_types import Guess, from_declared
+from molecule.connectors.sql.schema.column_types import Guess, exactly_declared
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.expression.expression import data_error
@@ -47,7 +47,7 @@ class PostgresqlEditor(TableEditor):
             name: own
             for name, declared, comment in rows
             if (own := OwnType.parse(comment))
-            and (actual := from_declared(declared))
+            and (actual := exactly_declared(declared))
             and actual.postgresql == own.spellings.postgresql
         }
 

@@ -17,7 +17,7 @@ from molecule.model.encoding import lossless_json
 from molecule.model.encoding.columns import Column
 from molecule.model.field_types import Family
 
-_COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9 ,()\[\]]+), load ([0-9a-f]+)")
+_COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9_ ,()\[\]]+), load ([0-9a-f]+)")
 _LITERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]{1,99})?|true|false")
 _INTEGER_DIGITS: Final = {"smallint": 5, "integer": 10, "bigint": 19}
 _AS_VALUES: Final = {
@@ -55,8 +55,13 @@ class OwnType:
         if parts[1] == "guessed":
             guess = next((one for one in Guess if one == parts[2]), None)
             return None if guess is None else cls(guess, guess.spellings, parts[3])
-        spellings = column_types.from_declared(parts[2])
-        return None if spellings is None else cls(spellings.postgresql, spellings, parts[3])
+        return cls.copied(parts[2], parts[3])
+
+    @classmethod
+    def copied(cls, declared: str, load: str) -> "OwnType | None":
+        """Return the closest equivalent of a source's type, if that is a known one."""
+        spellings = column_types.exactly_declared(declared)
+        return None if spellings is None else cls(spellings.postgresql, spellings, load)
 
     @property
     def comment(self) -> str:
@@ -85,7 +90,7 @@ class OwnType:
             earlier = _AS_VALUES.get(family, Guess.TEXT)
             return self.guessed(_wider_guess(earlier, column, is_new=True))
         name = _wider_declared(self.name, given.postgresql) if given else self.name
-        spellings = column_types.from_declared(name) or self.spellings
+        spellings = column_types.exactly_declared(name) or self.spellings
         return OwnType(spellings.postgresql, spellings, self.load)
 
 

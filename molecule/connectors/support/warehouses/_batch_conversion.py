@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.connectors.support.warehouses._layout import Layout
 from molecule.connectors.support.warehouses._to_arrow import to_array
+from molecule.connectors.support.warehouses._verbatim import value_type
 from molecule.connectors.support.warehouses.changes import Changes
 from molecule.connectors.support.warehouses.survey import Survey, TableInput
 from molecule.connectors.support.warehouses.target import (
@@ -107,7 +108,7 @@ class BatchConverter:
         source, stated = self._table.source, self._survey.settings.columns.get(name, "")
         declared = source.columns.get(name, stated) if source else stated
         conversions = self._survey.conversions(self._table, field.name)
-        if altered := conversions.replacements(values, declared, field.type):
+        if altered := conversions.replacements(values, declared, value_type(field, declared)):
             cells = [altered.get(at, value) for at, value in enumerate(values.values)]
             values = Column.of_typed(cells, values.value_types())
         array, reasons = to_array(values, field.with_nullable(True), declared, self._types)

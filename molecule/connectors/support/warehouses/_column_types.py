@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
 
+from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.conversions import EXACT, ROUNDED_SCALE_MIN, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, TypeTable
 from molecule.model import field_types
@@ -82,6 +83,8 @@ def sql_type(column: Any) -> str:
 
 def holds(existing: Any, wanted: Any) -> bool:
     """Return whether a column has the wanted type, as far as a platform preserves types."""
+    if _verbatim.is_verbatim(wanted):
+        return False
     has, needs = (field_types.parse(sql_type(one)) for one in (existing, wanted))
     if needs.family is Family.INTEGER:
         is_whole = has.family is Family.DECIMAL and not has.scale
@@ -116,6 +119,8 @@ class TypeChoice:
     @property
     def needs_values(self) -> bool:
         """Whether `observe` must see the column."""
+        if self.types.converts_values:
+            return False
         if self._declared_type() == FieldType(Family.DECIMAL):
             return not self.types.has_unbounded_decimals
         return self._declared_type() == FieldType(Family.UNKNOWN)
@@ -138,6 +143,13 @@ class TypeChoice:
     def field(self, name: str) -> Any | None:
         """Return the Arrow field, or None if there are only nulls of an unknown type."""
         family, size, scale = self._declared_type()
+        if self.types.converts_values:
+            declared = field_types.widest(self.declared - {""})
+            is_unbounded = field_types.parse(declared) == FieldType(Family.DECIMAL)
+            if is_unbounded and not self.types.has_unbounded_decimals:
+                is_text = self.conversions.unbounded_decimals == "text"
+                declared = "text" if is_text else _verbatim.WIDEST_DECIMAL
+            return _verbatim.field(name, declared, is_integer=family is Family.INTEGER)
         if family is Family.UNKNOWN:
             if not self._families and not any(self.declared):
                 return None

@@ -16,7 +16,9 @@ from molecule.connectors.support.warehouses._checksum import Checksum
 from molecule.connectors.support.warehouses._layout import plan_layout
 from molecule.connectors.support.warehouses._merging import CLAIM, Merger
 from molecule.connectors.support.warehouses._staging import Staged, read_ahead
+from molecule.connectors.support.warehouses._verbatim import value_type
 from molecule.connectors.support.warehouses.changes import Changes, Member, Origin, failed_record
+from molecule.connectors.support.warehouses.rejections import Rejections
 from molecule.connectors.support.warehouses.survey import Survey, TableInput
 from molecule.connectors.support.warehouses.target import (
     DELETED,
@@ -206,6 +208,7 @@ class TableLoad:
             self._check_same_rows(plan)
         if not self._is_converted:
             deque(self._converted(), maxlen=0)  # A repeat must report the same refused rows.
+        self._refuse_rejected(plan.rejections)
         accepted = self._count - len(self._refused)
         notes = [
             f"{_VERBS[self._mode]} {accepted} rows" if is_new else "already written",
@@ -221,6 +224,13 @@ class TableLoad:
         ]
         receipt = Receipt(accepted, accepted, already_written=0 if is_new else accepted)
         return f"{self._table.name}: {', '.join(filter(None, notes))}", receipt
+
+    def _refuse_rejected(self, rejections: Rejections) -> None:
+        for changes in self._survey.changes(self._table) if rejections.problems else ():
+            columns = changes.rows.fields()
+            converted = self._converter.convert(changes, columns)
+            for at, problem in rejections.find(converted.arrays, converted.problems):
+                self._refuse(changes.origins[at], self._key_at(columns, at), *problem)
 
     def _plan(self, effect_key: str, before_send: Callable[[], None], checksum: int) -> WritePlan:
         def batches() -> Iterator[Any]:
@@ -248,6 +258,7 @@ class TableLoad:
             resets_schema=layout.resets_schema,
             checksum=checksum,
             spill=self._staged.spill,
+            rejections=Rejections(layout.key if self._merges else (), layout.schema.names),
             partial=self._partial_columns(),
         )
         batch_schema = plan.batch_schema  # A cycle through the plan would keep the spilled files.
@@ -291,6 +302,6 @@ def _described(key: _Key) -> str:
 
 
 def _alteration(field: Any, count: int) -> str:
-    if pa.types.is_decimal(field.type):
-        return f"rounded {count} values in {field.name} to {field.type.scale} places"
+    if pa.types.is_decimal(type_ := value_type(field, "")):
+        return f"rounded {count} values in {field.name} to {type_.scale} places"
     return f"set {count} zero dates in {field.name} to null"

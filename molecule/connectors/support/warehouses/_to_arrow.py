@@ -5,7 +5,7 @@ Invariant: a whole column is converted at once only if `_cells` would give the s
 
 from typing import Any, Final
 
-from molecule.connectors.support.warehouses import _cells
+from molecule.connectors.support.warehouses import _cells, _verbatim
 from molecule.connectors.support.warehouses._column_types import UNIT_DIGITS, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.model import field_types
@@ -33,6 +33,10 @@ def to_array(
 
     `declared` is the type of the values that have none of their own.
     """
+    if _verbatim.is_verbatim(field):
+        if pa.types.is_string(field.type):
+            return _verbatim.encode(column, declared)
+        column = _verbatim.without_booleans(column)
     try:
         array = _at_once(column, field, column.declared or declared, types)
     except (pa.ArrowException, OverflowError):

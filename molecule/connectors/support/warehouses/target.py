@@ -5,7 +5,7 @@ Schemas and batches are those of `pyarrow`, which this module does not import.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import compress
 from typing import Any, Final, Protocol
@@ -13,6 +13,7 @@ from typing import Any, Final, Protocol
 from molecule.component.batches.list_builder import InMemory, Spilled
 from molecule.component.contract import CallContext
 from molecule.connectors.support.target_errors import refused
+from molecule.connectors.support.warehouses.rejections import Rejections
 from molecule.model.errors import StepError
 from molecule.model.field_types import Family
 
@@ -29,6 +30,8 @@ GENERATED: Final = b"molecule.generated"
 """The metadata key, with any value, of a column that the table always computes. A plan has such a
 column only if it is part of a merge's key.
 """
+VERBATIM: Final = b"molecule.verbatim"
+"""The metadata key, with any value, of each column of a target that `converts_values`."""
 
 
 def omitted_flag(column: str) -> str:
@@ -58,6 +61,10 @@ class TypeTable:
     """False if an empty string in a partition column would become null."""
     needs_whole_rows: bool = False
     """If True, batches have all columns of the table. A merge reads missing values with `scan`."""
+    converts_values: bool = field(default=False, kw_only=True)
+    """If True, columns hold unconverted values and state the source's SQL type; see `_verbatim`.
+    Every reload then `resets_schema`, and the target decides which columns to change.
+    """
     takes_partial_rows: bool = False
     """If True, the target handles `WritePlan.partial`, and a merge reads only keys with `scan`."""
     has_unbounded_decimals: bool = False
@@ -95,6 +102,8 @@ class WritePlan:
     """A positive 63-bit digest of the rows, to be recorded with the effect key."""
     spill: Callable[[bytes], Spilled] = InMemory
     """Keeps temporary bytes outside memory, until the result is no longer referenced."""
+    rejections: Rejections = field(default_factory=Rejections, kw_only=True)
+    """Takes the rows that the target leaves out of its commit, which are then set aside."""
     partial: tuple[str, ...] = ()
     """The columns that some rows may omit, in any mode, if the target `takes_partial_rows`.
     The batches end with an `omitted_flag` for each, and an omitted value is null. Leave the column
@@ -148,8 +157,8 @@ class TableTarget(Protocol):
     ) -> Iterable[Any]:
         """Yield the record batches of one version of the table, with all columns by default.
 
-        `among` maps columns to Arrow arrays of the wanted values. It only saves work, so other
-        rows may be returned too.
+        `among` maps columns to Arrow arrays of equal length, which list the wanted keys. It only
+        saves work, so other rows may be returned too.
         """
         ...
 

@@ -20,7 +20,7 @@ from molecule.connectors.sql.dialects.postgresql.catalog_types import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.model.encoding.columns import Column, Kind
 
-INSERT_ONE: Final = "INSERT INTO {table} ({columns}) VALUES ({given});"
+INSERT_ONE: Final = "INSERT INTO {table} ({columns}){overriding} VALUES ({given});"
 UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'
 DELETE_ONE: Final = 'DELETE FROM {table} AS "the kept" WHERE {same};'
 COMPARE_ONE: Final = 'SELECT bool_and({unchanged}) FROM {table} AS "the kept" WHERE {same}'
@@ -38,7 +38,7 @@ _EQUAL: Final = (
 """Some types have no equality. Strings ignore padding, and JSON ignores the scale of a number."""
 _NOT_INTERCEPTED: Final = Interception()
 INSERT: Final = """
-    INSERT INTO {table} ({columns}) SELECT {given}
+    INSERT INTO {table} ({columns}){overriding} SELECT {given}
     FROM (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given"
 """
 DELETE: Final = """
@@ -57,7 +57,7 @@ MERGE: Final = """
     MERGE INTO {table} AS "the kept"
     USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" ON {same}
     WHEN MATCHED THEN UPDATE SET {changes}
-    WHEN NOT MATCHED THEN INSERT ({columns}) VALUES ({given})
+    WHEN NOT MATCHED THEN INSERT ({columns}){overriding} VALUES ({given})
 """
 # Sets of rows are JSON objects, because `NOT IN` takes quadratic time if the planner expects many.
 UPDATE_OR_INSERT: Final = """
@@ -84,7 +84,7 @@ UPDATE_OR_INSERT: Final = """
             (SELECT jsonb_object_agg("its place", true) FROM "the done") ? "its place"::text
         ) IS NOT TRUE GROUP BY 1
     ), "the added" AS (
-        INSERT INTO {table} ({columns})
+        INSERT INTO {table} ({columns}){overriding}
         SELECT {given} FROM "the given" WHERE ((
             SELECT jsonb_object_agg("its place", true)
             FROM (TABLE "the done" UNION ALL SELECT "its place" FROM "the skipped") AS "the old"
@@ -189,6 +189,7 @@ class Statements:
         return {
             "table": self._table,
             "columns": ", ".join(map(_quoted, given)),
+            "overriding": " OVERRIDING SYSTEM VALUE" * self._interception.overrides_identity,
             "given": ", ".join(given.values()),
             "changes": ", ".join(f"{_quoted(name)} = {new_value(name)}" for name in rest),
             "unchanged": " AND ".join(unchanged),

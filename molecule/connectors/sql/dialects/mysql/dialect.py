@@ -220,7 +220,7 @@ class Mysql(ServerDialect):
                 )
                 break
             except exc.DBAPIError as failure:
-                if mysql_errors.error_number(failure) == mysql_errors.NO_TABLE:
+                if mysql_errors.error_number(failure) in mysql_errors.NO_TABLE_OR_DATABASE:
                     return {}
                 if mysql_errors.error_number(failure) != mysql_errors.BEING_DEFINED:
                     raise
@@ -330,7 +330,8 @@ async def _insert_and_select(
 
 
 def _quoted(schema: str | None, table: str) -> str:
-    return f"`{table}`" if schema is None else f"`{schema}`.`{table}`"
+    parts = (part.replace("`", "``").replace("%", "%%") for part in (schema, table) if part)
+    return ".".join(f"`{part}`" for part in parts)
 
 
 def _declared(connection: "AsyncConnection", column: Mapping[Any, Any]) -> str:

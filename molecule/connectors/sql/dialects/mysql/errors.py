@@ -13,6 +13,7 @@ from molecule.model.runtime.failure_causes import FailureCause
 
 DUPLICATE: Final = 1062
 NO_TABLE: Final = 1146
+NO_TABLE_OR_DATABASE: Final = (NO_TABLE, 1049)
 INCOMPLETE_ROLLBACK: Final = 1196
 NO_SAVEPOINT: Final = 1305
 BEING_DEFINED: Final = 1684

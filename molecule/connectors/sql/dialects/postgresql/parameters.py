@@ -125,8 +125,8 @@ def lateral_join(
 
 
 def quoted_name(name: str) -> str:
-    """Quote a validated `name` or `schema.name`."""
-    return ".".join(f'"{part}"' for part in name.split("."))
+    """Quote `name` or `schema.name`."""
+    return ".".join('"' + part.replace('"', '""') + '"' for part in name.split("."))
 
 
 async def parameter_types(

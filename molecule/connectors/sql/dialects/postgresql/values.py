@@ -15,9 +15,11 @@ from molecule.connectors.sql.dialects.value_conversion import (
 )
 from molecule.connectors.sql.encoded_bytes import JsonString, restore_bytes
 from molecule.expression.expression import data_error
+from molecule.model.effect import ErrorClass
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.encoding.json_nulls import JSON_NULL
+from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
@@ -40,7 +42,7 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
     if value is JSON_NULL:
         return "null" if type_.is_json else None
     if type_.is_json:
-        return json_text(name, value)
+        return _json_text(name, value, type_)
     if type_.name == "bytea" and isinstance(value, JsonString):
         fix = "if it is base64, read it with a schema that declares it `binary`"
         raise data_error(f"{name}: a JSON string is not binary data; {fix}", field=name)
@@ -73,8 +75,28 @@ def quoted(text: str) -> str:
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
+def _json_text(name: str, value: Any, type_: PostgresqlType) -> str:
+    text = json_text(name, value)
+    if type_.name == "jsonb" and r"\u0000" in text and r"\u0000" in text.replace(r"\\", ""):
+        raise _nul_error(name, type_)
+    return text
+
+
+def _nul_error(name: str, type_: PostgresqlType) -> Exception:
+    return StepError(
+        f"{name}: the value contains the character NUL, which PostgreSQL does not accept for the "
+        rf'type {type_.label}; remove it at the source, or with $replace({name}, "\u0000", "")',
+        error_class=ErrorClass.DATA,
+        error_code="value",
+        field=name,
+        column=name,
+    )
+
+
 def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     text = str(value)
+    if "\0" in text:
+        raise _nul_error(name, type_)
     if type_.name in INTEGER_TYPES and isinstance(value, float | ExactNumber):
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
@@ -87,6 +109,9 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
 def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
     """Return whether a column of strings can be sent without `as_text`."""
     if type_.is_json or (type_.name == "timestamp" and _OFFSET_AT_END.search(column.json)):
+        return False
+    content = column.characters
+    if b"\0" in content or (b"\\" in content and rb"\u0000" in content):
         return False
     return (type_.element or type_).name not in _DATE_TYPES or not time_rules.needs_date_check(
         column

@@ -1,0 +1,234 @@
+"""`sql.write` keeps tables of real databases equal to their sources."""
+
+import asyncio
+import uuid
+from functools import partial
+
+import pytest
+import pytest_asyncio
+
+from molecule.component.contract import CallContext, Request
+from molecule.connectors.sql.target._rows import RowSender
+from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
+from molecule.connectors.support.warehouses.target import WriteMode
+from molecule.model.errors import StepError
+from tests.connectors.sql.test_sql_batches import database, rows, target  # noqa: F401
+from tests.fakes.loads import SECRETS, Load
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+COLUMNS = {"id": "integer", "s": "text", "n": "integer"}
+
+
+class Replica:
+    """Calls the operation as a replication does."""
+
+    def __init__(self, db):
+        self.kind = next(one for one in ("sqlite", "postgres", "") if one in db.settings) or "mysql"
+        self._db = db
+        load = Load(
+            "steps: [{id: w, type: sql.write, connection: db, table: r}]",
+            {"db": ("sql", db.settings)},
+        )
+        process = load.packages.opened.process
+        self.client = process.connections["db"].client(SECRETS.__getitem__)
+        (self.step,) = (step.component for step in process.definition.all_steps())
+
+    async def run(self, *statements):
+        for sql in statements:
+            result = await self._db.run(sql.replace('"', "`") if self.kind == "mysql" else sql)
+        return result
+
+    async def write(self, mode, given, columns=COLUMNS, key=("id",), table="r", **call):
+        source = ReplicatedTable(table, mode, key, columns, changes=mode is WriteMode.MERGE)
+        body = {"table": table, "rows": given, REPLICATION: source.to_json()}
+        context = CallContext(
+            call.get("effect_key") or uuid.uuid4().hex,
+            120,
+            asyncio.get_running_loop().time() + 120,
+            call.get("before_send", lambda: None),
+        )
+        reply = await self.step.perform(self.client, Request("write", body), context)
+        return {record.position: record.message for record in reply.failed_records}
+
+    def reload(self, *arguments, **options):
+        return self.write(WriteMode.REPLACE, *arguments, **options)
+
+    def merge(self, *arguments, **options):
+        return self.write(WriteMode.MERGE, *arguments, **options)
+
+    def stored(self):
+        return self.run("SELECT * FROM r ORDER BY 1, 2")
+
+
+@pytest_asyncio.fixture(name="db", loop_scope="module")
+async def _db(target):  # noqa: F811 - a fixture
+    replica = Replica(target)
+    await replica.run("DROP VIEW IF EXISTS v", "DROP TABLE IF EXISTS c", "DROP TABLE IF EXISTS r")
+    await replica.client.open()
+    yield replica
+    await replica.client.close()
+
+
+def row(key, s="a", n=0):
+    return {"id": key, "s": s, "n": n}
+
+
+def put(values, **event):
+    return {"op": "update", "row": values, **event}
+
+
+def delete(**key):
+    return {"op": "delete", "old": key}
+
+
+async def test_changes_follow_a_load(db):
+    assert not await db.reload([row(1), row(2), row(3, "long")])
+    changes = [
+        delete(id=1),
+        put(row(4, "new") | {"added": 7}),
+        put(row(5, "moved"), old={"id": 2}),
+        put({"id": 3, "n": 9}, unchanged=["s"]),
+        put({"id": 8, "n": 9}, unchanged=["s"]),
+    ]
+    assert list(await db.merge(changes, COLUMNS | {"added": "bigint"})) == [4]
+    assert await db.stored() == [(3, "long", 9, None), (4, "new", 0, 7), (5, "moved", 0, None)]
+    await db.merge([{"op": "truncate"}, put(row(6))])
+    assert await db.stored() == [(6, "a", 0, None)]
+    await db.reload([])
+    assert await db.stored() == []
+
+
+async def test_odd_names_and_keys_that_differ_only_in_case_or_padding(db):
+    odd, keys = 'a "b` :c 5% é', ["a", "A", "a ", "á", ""]
+    shape = {"order": "text", odd: "bytea", "select": "integer"}, ("order", odd), "raw.group é"
+    given = [{"order": key, odd: b"\0", "select": at} for at, key in enumerate(keys)]
+    assert not await db.reload(given, *shape)
+    changes = [delete(**given[1]), put(given[2] | {"select": 9}), put(given[0] | {odd: b"\0\0"})]
+    assert not await db.merge(changes, *shape)
+    name = '"raw_group é"' if db.kind == "sqlite" else 'raw."group é"'
+    stored = await db.run(f'SELECT "order", "select" FROM {name} ORDER BY 2')
+    assert stored == [("a", 0), ("a", 0), ("á", 3), ("", 4), ("a ", 9)]
+
+
+async def test_a_reload_changes_columns_and_key_atomically_and_keeps_what_users_added(
+    db, monkeypatch
+):
+    columns = {"gone": "integer"} | COLUMNS
+    await db.reload([row(1) | {"gone": 5}], columns)
+    await db.run(
+        "ALTER TABLE r ADD mine integer DEFAULT 3",
+        "CREATE UNIQUE INDEX r_n ON r (n)",
+        "CREATE INDEX r_gone ON r (gone)",
+        "CREATE VIEW v AS SELECT n FROM r",
+    )
+    given = [row("x", "a", 1), row("x", "b", 2), row("y", "c", 2), row("z", "a", 4)]
+    reload = partial(db.reload, given, COLUMNS | {"id": "text"}, ("s",))
+
+    async def fail(_):
+        raise TimeoutError
+
+    with monkeypatch.context() as patch:
+        patch.setattr(RowSender, "retry", fail)
+        with pytest.raises(StepError, match="timed out"):
+            await reload()
+    assert await db.stored() == [(5, 1, "a", 0, 3)]
+    assert list(await reload()) == [2, 3]
+    assert await db.stored() == [("x", "a", 1, 3), ("x", "b", 2, 3)]
+    assert await db.run("SELECT n FROM v ORDER BY n") == [(1,), (2,)]
+
+
+async def test_a_users_table_keeps_its_defaults_and_constraints(db):
+    identity = "GENERATED ALWAYS AS IDENTITY" * (db.kind == "postgres")
+    await db.run(
+        f"CREATE TABLE r (id integer {identity} PRIMARY KEY, s varchar(3) DEFAULT 'd' UNIQUE, "
+        "n integer CHECK (n >= 0), twice integer GENERATED ALWAYS AS (n * 2) STORED)"
+    )
+    columns = COLUMNS | {"twice": "integer"}
+    assert not await db.reload([row(1, "a", 1) | {"twice": 0}, row(2, "b", 2)], columns)
+    changes = [put(row(2, "c")), put(row(1, "b")), put({"id": 3, "n": 3}), put(row(4, "x", -1))]
+    refused = await db.merge(changes, columns, effect_key="first")
+    assert list(refused) == [3]
+    assert "table r" in refused[3]
+    assert "id=4" in refused[3]
+    assert await db.stored() == [(1, "b", 0, 0), (2, "c", 0, 0), (3, "d", 3, 6)]
+    await db.merge([delete(id=1), delete(id=2)])
+    assert await db.merge(changes, columns, effect_key="first") == refused
+    with pytest.raises(StepError, match="all rows were refused"):
+        await db.reload([row(1, n=-1)])
+    assert await db.stored() == [(3, "d", 3, 6)]
+
+
+async def test_an_attempt_that_loses_its_lease_commits_nothing(db, monkeypatch):
+    await db.reload([row(1)])
+    lost = []
+
+    async def lose_lease(_):
+        lost.append(True)
+
+    def check_lease():
+        if lost:
+            raise PermissionError
+
+    monkeypatch.setattr(RowSender, "retry", lose_lease)
+    for write in (
+        partial(db.merge, [delete(id=1)]),
+        partial(db.reload, [row(2)], COLUMNS | {"n": "text"}),
+    ):
+        lost.clear()
+        with pytest.raises(PermissionError):
+            await write(before_send=check_lease)
+        assert await db.stored() == [(1, "a", 0)]
+
+
+async def test_an_append_survives_a_crash_after_its_commit(target):  # noqa: F811
+    load = target.load("type: sql.write, table: t, on_error: dead_letter", rows([700, 701]))
+    load.die_at(
+        lambda message: load.attempts == 1 and b"table t" in message.SerializeToString(),
+        before=True,
+    )
+    outcome = await load.outcome()
+    assert (outcome.error, load.attempts) == ("", 2)
+    assert [letter[0].value["id"] for letter in outcome.dead_letters] == [700, 701]
+    assert await target.ids() == [n for n in range(1_500) if n not in (700, 701)]
+
+
+async def test_columns_without_a_declared_type_widen(db):
+    columns = {"id": "", "n": ""}
+    await db.reload([{"id": 1, "n": 1}], columns)
+    assert not await db.merge([put({"id": 2, "n": 1.5})], columns)
+    assert await db.stored() == [(1, 1), (2, 1.5)]
+
+
+async def test_values_that_do_not_fit_are_never_cut(db):
+    if db.kind == "sqlite":
+        pytest.skip("SQLite has no limits")
+    await db.run("CREATE TABLE r (id integer, s varchar(3), n smallint, d numeric(3,1), day date)")
+    unfit = [("s", "abc "), ("n", 40_000), ("d", "1.25"), ("day", "2026-02-30")]
+    unfit += [("s", "a\0")] * (db.kind == "postgres")
+    given = [row(at) | {name: value} for at, (name, value) in enumerate(unfit)]
+    refused = await db.merge(list(map(put, [*given, row(9)])))
+    for at, (name, _) in enumerate(unfit):
+        assert f"column {name}: " in refused[at]
+    assert await db.run("SELECT id FROM r") == [(9,)]
+
+
+async def test_a_reload_leaves_the_children_of_remaining_rows(db):
+    await db.reload([row(1), row(2)])
+    await db.run(
+        "CREATE TABLE c (id integer, FOREIGN KEY (id) REFERENCES r (id) ON DELETE CASCADE)",
+        "INSERT INTO c VALUES (1)",
+    )
+    assert not await db.reload([row(1, "b"), row(3)])
+    assert await db.stored() == [(1, "b", 0), (3, "a", 0)]
+    assert await db.run("SELECT id FROM c") == [(1,)]
+
+
+async def test_a_loose_collation_never_lets_one_key_overwrite_another(db):
+    await db.run("CREATE TABLE r (id varchar(9) PRIMARY KEY, s text, n integer)")
+    columns = COLUMNS | {"id": "text"}
+    await db.reload([row("a"), row("b")], columns)
+    refused = await db.merge([put(row("A", "other")), put(row("B"), old={"id": "b"})], columns)
+    assert ["collation" in reason for reason in refused.values()] == [True] * (db.kind == "mysql")
+    await db.merge([delete(id="A")], columns)
+    assert sorted(await db.stored()) == [("B", "a", 0), ("a", "a", 0)]
