@@ -94,6 +94,18 @@ class Lake:
     def files(self) -> set[str]:
         return {task.file.file_path for task in self.table().scan().plan_files()}
 
+    def set_properties(self, properties: Mapping[str, str]) -> None:
+        self.table().transaction().set_properties(properties).commit_transaction()
+
+    def history(self) -> list[int]:
+        return [snapshot.snapshot_id for snapshot in self.table().snapshots()]
+
+    async def write_thinned_history(self) -> None:
+        """Append the ids 0 to 3, and remove the second snapshot, as release 0.5.0 would."""
+        for number in range(4):
+            await self.write("append", {"id": [number]})
+        self.table().maintenance.expire_snapshots().by_id(self.history()[1]).commit()
+
     async def use(self, work: Callable[[Any], Any]) -> Any:
         """Run a function of the connector's target in a thread."""
         async with self.client.open_table(self.name, http.standalone_call()) as target:

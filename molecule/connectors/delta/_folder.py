@@ -1,9 +1,10 @@
-"""Access the files of one table: load its log, flush commits and delete unused files."""
+"""Access the files of one table: load its log, flush commits, and list and delete files."""
 
 import asyncio
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -15,13 +16,13 @@ from molecule.sdk.storage import Storage
 if TYPE_CHECKING:
     from deltalake import DeltaTable
 
-_LOG: Final = "_delta_log"
-_NAME_PART: Final = re.compile(rf"(?!{_LOG}$)\w[\w$-]{{0,199}}")
-_DATA_FILE: Final = re.compile(r"([^/=]+=[^/]*/)*part-[^/]+\.parquet")
-_OUTSIDE: Final = re.compile(r"^/|^[\w+.-]+:|(^|/)\.\.(/|$)")
+LOG: Final = "_delta_log"
+_NAME_PART: Final = re.compile(rf"(?!{LOG}$)\w[\w$-]{{0,199}}")
+OUTSIDE: Final = re.compile(r"^/|^[\w+.-]+:|(^|/)\.\.(/|$)")
 _OS_ERROR: Final = re.compile(r"\(os error (\d+)\)")
 _ARROW: Final = re.compile(r"\s*(\x1b\[\d+m)?↳(\x1b\[\d+m)?\s*")
 """The library replaces the colons in some messages with coloured arrows."""
+_PARALLEL_DELETES: Final = 10
 _PROBE_TIMEOUT_S: Final = 30
 _REQUEST_OPTIONS: Final = {"max_retries": "2", "retry_timeout": "20s", "timeout": "2m"}
 """A few retries keep one failed request from repeating a long load."""
@@ -45,7 +46,7 @@ class TableFolder:
     @property
     def uri(self) -> str:
         """The checked location of the table."""
-        self._storage.location(f"{self._path}/{_LOG}")
+        self._storage.location(f"{self._path}/{LOG}")
         location = self._storage.location(self._path)
         if unquote(location) != location:
             message = "url: must not contain a percent escape, which deltalake would decode"
@@ -69,7 +70,7 @@ class TableFolder:
             table = DeltaTable(self.uri, storage_options=self.options)
         except TableNotFoundError:
             return None
-        if any(map(_OUTSIDE.search, _data_files(table))):
+        if any(map(OUTSIDE.search, data_files(table))):
             message = "refers to files outside its folder, as a shallow clone does; copy it fully"
             raise sdk.refused(f"{self.name}: {message}", "not_allowed")
         return table
@@ -102,34 +103,46 @@ class TableFolder:
         if self._storage.bucket:
             yield
             return
-        first, known = (table.version() + 1, _data_files(table)) if table else (0, set())
+        first, known = (table.version() + 1, data_files(table)) if table else (0, set())
         yield
         if table := table or self.load():
             root = Path(self._storage.location())
-            commits = [f"{_LOG}/{number:020}" for number in range(first, table.version() + 1)]
-            names = [*(_data_files(table) - known), f"{_LOG}/_last_checkpoint"]
+            commits = [f"{LOG}/{number:020}" for number in range(first, table.version() + 1)]
+            names = [*(data_files(table) - known), f"{LOG}/_last_checkpoint"]
             names += (each + end for each in commits for end in (".json", ".checkpoint.parquet"))
             files = [Path(self._path, name) for name in names]
             for path in (*files, *{parent for file in files for parent in file.parents}):
                 _flush(root / path)
 
-    def vacuum(self, table: "DeltaTable", hours: int | None) -> int:
-        """Delete the data files that no recent version uses, and return their number.
+    def list_times(self, subfolder: str = "") -> Iterator[tuple[str, float]]:
+        """Yield each file's name within the table's folder, and its modification time."""
+        for chunk in self._storage.store.list(f"{self._path}/{subfolder}", chunk_size=1_000):
+            for file in chunk:
+                yield file["path"].removeprefix(f"{self._path}/"), file["last_modified"].timestamp()
 
-        The library would also delete any other file in the folder, even that of a nested table.
-        """
-        unused = table.vacuum(hours, dry_run=True, enforce_retention_duration=False, full=True)
-        current, store = _data_files(table), self._storage.store
-        names = [name for name in unused if _DATA_FILE.fullmatch(name) and name not in current]
-        deleted = 0
-        for name in names:
-            self._storage.location(f"{self._path}/{name}")
-            try:
-                store.delete(f"{self._path}/{name}")
-            except FileNotFoundError:
-                continue
-            deleted += 1
-        return deleted
+    def read(self, name: str) -> bytes:
+        """Return the content of a file."""
+        return bytes(self._storage.store.get(self._checked(name)).bytes())
+
+    def delete(self, names: Sequence[str]) -> int:
+        """Delete files, starting with the first, and return the number that existed."""
+        with ThreadPoolExecutor(_PARALLEL_DELETES, "delta-delete") as senders:
+            return sum(
+                sum(senders.map(self._delete, names[start : start + _PARALLEL_DELETES]))
+                for start in range(0, len(names), _PARALLEL_DELETES)
+            )
+
+    def _delete(self, name: str) -> bool:
+        try:
+            self._storage.store.delete(self._checked(name))
+        except FileNotFoundError:
+            return False
+        return True
+
+    def _checked(self, name: str) -> str:
+        path = f"{self._path}/{name}"
+        self._storage.location(path)
+        return path
 
     def explained(self) -> AbstractContextManager[None]:
         """Return a context that turns errors into step errors that name the table."""
@@ -163,13 +176,14 @@ def _tables_in(storage: Storage, schema: str) -> Iterator[str]:
     store = storage.store
     for path in sorted(store.list_with_delimiter(schema or None)["common_prefixes"]):
         if _NAME_PART.fullmatch(path.rpartition("/")[2]):
-            if next(iter(store.list(f"{path}/{_LOG}", chunk_size=1)), None):
+            if next(iter(store.list(f"{path}/{LOG}", chunk_size=1)), None):
                 yield path.replace("/", ".")
             if not schema:
                 yield from _tables_in(storage, path)
 
 
-def _data_files(table: "DeltaTable") -> set[str]:
+def data_files(table: "DeltaTable") -> set[str]:
+    """Return the names of the data files of the loaded version."""
     return set(map(unquote, table.get_add_actions().column("path").to_pylist()))
 
 

@@ -5,6 +5,7 @@ based on a version that lacks it. An append may follow later versions, each of w
 checks for the id. Any other commit must directly follow its version, or it starts again.
 """
 
+import re
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
@@ -15,7 +16,9 @@ import structlog
 from molecule import sdk
 from molecule.connectors.delta import _layout, _predicates
 from molecule.connectors.delta._folder import TableFolder
+from molecule.connectors.delta._history import History
 from molecule.connectors.delta._merging import Merge
+from molecule.connectors.delta._retention import Retention, checkpoint_obstacle, compaction_obstacle
 from molecule.connectors.delta._streams import as_reader
 from molecule.sdk.warehouses import WriteMode, WritePlan
 
@@ -32,6 +35,9 @@ _ID_PREFIX: Final = "molecule:"
 _ATTEMPTS: Final = 10
 _APPEND_RETRIES: Final = 50
 _LOG_CLEANUP_INTERVAL: Final = 500
+_VERSION_TAKEN: Final = re.compile(r"Failed to commit transaction: \d+$|version \d+ already exists")
+"""S3 also reports this, with status 409, while a competing commit is in progress and invisible."""
+_WAIT_STEP_S: Final = 0.05
 
 
 class DeltaTarget:
@@ -69,8 +75,11 @@ class DeltaTarget:
             return
         schema = pa.schema(schema.field(name) for name in columns or schema.names)
         with self._folder.explained():
-            for batch in self._table.scan(schema.names, predicate):
-                yield pa.record_batch(batch).cast(schema)
+            # The library's own iterator holds the interpreter lock while it waits for the store.
+            for batch in pa.RecordBatchReader.from_stream(
+                self._table.scan(schema.names, predicate)
+            ):
+                yield batch.cast(schema)
 
     def commit(self, plan: WritePlan) -> bool:
         """Apply the plan in one commit, or return False if the table has its effect key."""
@@ -89,16 +98,20 @@ class DeltaTarget:
                 try:
                     with self._folder.flushed(table):
                         self._write(plan)
-                except (DeltaError, OSError):
+                except (DeltaError, OSError) as error:
                     # The log shows whether this was a conflict, or even came after the commit.
                     self._table = self._folder.load()
                     if _version(self._table) == version:
-                        raise
+                        if not _VERSION_TAKEN.search(str(error)):
+                            raise
+                        time.sleep(attempt * _WAIT_STEP_S)
                 else:
                     if table is None:
                         del self._table
                     if self._compacts:
                         self._compact_if_crowded()
+                    if table is not None:
+                        self._clean_log_if_due(table, version)
                     return True
         raise sdk.refused(
             f"{self._folder.name}: another writer changed the table during this write; "
@@ -184,6 +197,19 @@ class DeltaTarget:
         matching = (_widened(batch, plan.schema) for batch in self._select((), merge.predicate))
         return merge.rows(matching), merge.predicate
 
+    def _clean_log_if_due(self, table: "DeltaTable", previous_version: int) -> None:
+        """Look for expired log entries only now and then, because that lists the whole log."""
+        if all(each % _LOG_CLEANUP_INTERVAL for each in range(previous_version, table.version())):
+            return
+        name = self._folder.name
+        if reason := compaction_obstacle(table.metadata().configuration):
+            _log.warning("delta_maintenance_limited", table=name, reason=reason)
+        try:
+            with self._folder.explained():
+                clean_log(self._folder, Retention.of(name, table))
+        except sdk.StepError as error:
+            _log.warning("delta_log_cleanup_failed", table=name, error=error.message)
+
     def _compact_if_crowded(self) -> None:
         try:
             with self._folder.explained():
@@ -200,6 +226,8 @@ def compact(
     """Combine small files, and return the number replaced. A conflicting write takes precedence."""
     from deltalake.exceptions import CommitFailedError
 
+    if compaction_obstacle(table.metadata().configuration):
+        return 0
     version = table.version()
     try:
         with folder.flushed(table):
@@ -210,19 +238,25 @@ def compact(
                 writer_properties=_layout.writer_properties(),
                 post_commithook_properties=_after_commit(table),
             )
-    except CommitFailedError:
-        if _version(folder.load()) == version:
+    except CommitFailedError as error:
+        if _version(folder.load()) == version and not _VERSION_TAKEN.search(str(error)):
             raise
         return 0
     return int(metrics["numFilesRemoved"])
 
 
+def clean_log(folder: TableFolder, retention: Retention) -> None:
+    """Delete the log entries that no retained version needs."""
+    if retention.log_s is not None:
+        History(folder, time.time() - retention.log_s).delete_expired()
+
+
 def _after_commit(table: "DeltaTable | None") -> "PostCommitHookProperties":
-    """Look for expired log entries only now and then, because that lists the whole log."""
+    """Keep the library from acting on retention periods that it may have misread."""
     from deltalake import PostCommitHookProperties
 
-    is_due = _version(table) % _LOG_CLEANUP_INTERVAL == 0
-    return PostCommitHookProperties(cleanup_expired_logs=None if is_due else False)
+    obstacle = checkpoint_obstacle(table.metadata().configuration) if table else None
+    return PostCommitHookProperties(create_checkpoint=not obstacle, cleanup_expired_logs=False)
 
 
 def _version(table: "DeltaTable | None") -> int:

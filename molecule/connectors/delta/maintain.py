@@ -3,11 +3,21 @@
 import asyncio
 from typing import Any, Final
 
+import structlog
+
 from molecule import sdk
 from molecule.connectors.delta._folder import TableFolder, table_names
-from molecule.connectors.delta._target import compact
+from molecule.connectors.delta._retention import (
+    FILE_RETENTION,
+    FILE_RETENTION_DEFAULT_S,
+    Retention,
+    compaction_obstacle,
+)
+from molecule.connectors.delta._target import clean_log, compact
+from molecule.connectors.delta._vacuum import vacuum
 from molecule.connectors.delta.connector import DeltaLake
 
+_log = structlog.get_logger(__name__)
 _HOUR_MS: Final = 3_600_000
 _KEEP_HOURS_MIN: Final = 24
 """The files of a running write look unused until it commits."""
@@ -27,14 +37,16 @@ _KEEP_HOURS_MAX: Final = 7 * 24
             ),
             "keep": sdk.Field.duration(
                 "Time for which replaced files stay readable, from `1d` to `7d`. Defaults to the "
-                "table's `delta.deletedFileRetentionDuration`, which is normally 7 days."
+                "table's `delta.deletedFileRetentionDuration`, which is normally 7 days. It "
+                "shortens a period that a table states only if `table` is set."
             ),
         },
         effect=None,
         connection=True,
         errors=(
-            "permanent: no such table, access denied. data: invalid table name. transient: "
-            "storage failure. A failing table fails the step after the others are done."
+            "permanent: no such table, access denied, a table setting that is not understood. "
+            "data: invalid table name. transient: storage failure. A failing table fails the "
+            "step after the others are done."
         ),
         across_failover="The step is repeated, which changes no rows.",
         example=sdk.Example(
@@ -45,7 +57,7 @@ _KEEP_HOURS_MAX: Final = 7 * 24
     ),
 )
 class Maintain:
-    """Outputs `table`, `compacted_files` and `deleted_files` for each table."""
+    """Outputs `table`, `compacted_files`, `deleted_files` and any `warnings` for each table."""
 
     effect = sdk.Effect.IDEMPOTENT
     default_output = "replace"
@@ -92,6 +104,23 @@ class Maintain:
         with folder.explained():
             if (table := folder.load()) is None:
                 raise sdk.refused(f"{folder.name}: no such table", "not_found")
+            retention = Retention.of(folder.name, table)
+            properties = table.metadata().configuration
+            warnings = [reason] if (reason := compaction_obstacle(properties)) else []
             compacted = compact(folder, table)
-            deleted = folder.vacuum(table, self._keep_hours)
-        return {"table": folder.name, "compacted_files": compacted, "deleted_files": deleted}
+            deleted = vacuum(folder, table, self._keep_s(retention, warnings), warnings)
+            clean_log(folder, retention)
+        for warning in warnings:
+            _log.warning("delta_maintenance_limited", table=folder.name, reason=warning)
+        result = {"table": folder.name, "compacted_files": compacted, "deleted_files": deleted}
+        return {**result, "warnings": warnings} if warnings else result
+
+    def _keep_s(self, retention: Retention, warnings: list[str]) -> float:
+        stated_s = retention.files_s
+        if self._keep_hours is None:
+            return FILE_RETENTION_DEFAULT_S if stated_s is None else stated_s
+        keep_s = self._keep_hours * _HOUR_MS / 1000
+        if self._table is None and stated_s is not None and stated_s > keep_s:
+            warnings.append(f"the longer {FILE_RETENTION} applies; set `table` to enforce `keep`")
+            return stated_s
+        return keep_s

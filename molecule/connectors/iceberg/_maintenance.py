@@ -8,29 +8,29 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from itertools import pairwise
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
+import structlog
 from pyiceberg.manifest import DataFile
-from pyiceberg.table import Table, TableProperties, update
-from pyiceberg.table.refs import MAIN_BRANCH
-from pyiceberg.table.snapshots import Operation, Snapshot, ancestors_of
+from pyiceberg.table import Table, update
+from pyiceberg.table.snapshots import Operation, Snapshot
 
 from molecule import sdk
 from molecule.connectors.iceberg._errors import conflict
+from molecule.connectors.iceberg._expiry import RECENT_SNAPSHOTS, Expiry, Retention, plan_expiry
 from molecule.connectors.iceberg._files import is_own_file
 from molecule.connectors.iceberg._reading import TableVersion, read_entries, read_manifests
 from molecule.connectors.iceberg._snapshots import FileChange, NewSnapshot, attempts, try_commit
 from molecule.connectors.iceberg._writing import DataWriter, locations, target_file_bytes
 from molecule.connectors.iceberg.effect_keys import EffectKeys
 
-RECENT_SNAPSHOTS: Final = "molecule.recent-snapshots"
-"""The table property that lets writes expire snapshots. Of those before the given number of recent
-ones, only the last of each hour is kept.
-"""
+_log = structlog.get_logger(__name__)
 UNCOMMITTED_AGE_S: Final = 24 * 3600
 """The age until which an unused file may belong to a write or a read that is still running."""
 _HOUR_MS: Final = 3_600_000
+_CLOCK_LEAD_MS_MAX: Final = 1_000
+"""Commit times always increase, so the latest one can be slightly ahead of the clock."""
 _WRITES_BETWEEN_RUNS: Final = 10
 _FILES_PER_TIER: Final = 10
 _COMPACTION_BYTES: Final = 128 * 1024 * 1024
@@ -56,16 +56,21 @@ class Maintenance:
         if not is_new_hour and EffectKeys(table.properties).writes % _WRITES_BETWEEN_RUNS:
             return
         version = self._load()
+        if RECENT_SNAPSHOTS in table.properties and _allows_cleanup(table):
+            Retention.of(table, None)  # Raises before anything has changed.
         self._compact(version, _small_files(version, by_tier=True))
         if RECENT_SNAPSHOTS in table.properties and _allows_cleanup(table):
-            self._expire(None)
+            expiry = self._expire(None)
             if is_new_hour:
+                _log_warnings(table, expiry)
                 self._delete_unused(())
 
-    def run(self, retain_ms: int | None) -> dict[str, int]:
-        """Do all possible work, and return its counts."""
-        compacted = expired = deleted = 0
+    def run(self, retain_ms: int | None) -> dict[str, Any]:
+        """Do all possible work, and return its counts and any warnings."""
+        compacted = deleted = 0
         version, tries = self._load(), attempts(self._has_ended)
+        if _allows_cleanup(version.table):
+            Retention.of(version.table, retain_ms)  # Raises before anything has changed.
         pending = {file for group in _small_files(version, by_tier=False) for file in group}
         while groups := [g for g in _small_files(version, by_tier=False) if pending & set(g)]:
             if change := self._compact(version, groups):
@@ -75,13 +80,17 @@ class Maintenance:
                 raise conflict("other writers keep changing the files that are being compacted")
             version = self._load()
         if _allows_cleanup(version.table):
-            aged, thinned = self._expire(retain_ms)
-            expired, deleted = len(aged) + len(thinned), self._delete_unused(aged)
-        return {
+            expiry = self._expire(retain_ms)
+            deleted = self._delete_unused(expiry.aged)
+        else:
+            expiry = Expiry(warnings=["nothing expired, because gc.enabled is not true"])
+        _log_warnings(version.table, expiry)
+        counts = {
             "compacted_files": compacted,
-            "expired_snapshots": expired,
+            "expired_snapshots": len(expiry.aged) + len(expiry.early),
             "deleted_files": deleted,
         }
+        return {**counts, "warnings": expiry.warnings} if expiry.warnings else counts
 
     def _compact(self, version: TableVersion, groups: list[list[DataFile]]) -> FileChange | None:
         """Rewrite the first groups. Return None if another writer changed their files."""
@@ -111,16 +120,19 @@ class Maintenance:
                 break
         return None
 
-    def _expire(self, retain_ms: int | None) -> tuple[list[Snapshot], list[Snapshot]]:
+    def _expire(self, retain_ms: int | None) -> Expiry:
         for _ in attempts(self._has_ended):
             version = self._load()
-            aged, thinned = _expired_snapshots(version.table, retain_ms)
-            if not (ids := [snapshot.snapshot_id for snapshot in (*aged, *thinned)]):
-                return [], []
+            table, now_ms = version.table, _now_ms()
+            now_ms = max(now_ms, min(table.metadata.last_updated_ms, now_ms + _CLOCK_LEAD_MS_MAX))
+            retention = Retention.of(table, retain_ms)
+            expiry = plan_expiry(table, retention, now_ms, partial(_origins, version))
+            if not (ids := [snapshot.snapshot_id for snapshot in (*expiry.aged, *expiry.early)]):
+                return expiry
             self._before_commit()
             try:
                 if try_commit(version, [update.RemoveSnapshotsUpdate(snapshot_ids=ids)]):
-                    return aged, thinned
+                    return expiry
             except sdk.StepError:
                 # Some catalogs refuse to remove a snapshot that another worker just removed.
                 if all(map(self._load().table.snapshot_by_id, ids)):
@@ -177,33 +189,15 @@ def _small_files(version: TableVersion, *, by_tier: bool) -> list[list[DataFile]
     return [group for group in groups.values() if len(group) >= (_FILES_PER_TIER if by_tier else 2)]
 
 
-def _expired_snapshots(
-    table: Table, retain_ms: int | None
-) -> tuple[list[Snapshot], list[Snapshot]]:
-    """Return the snapshots that were superseded too long ago, and those that are thinned out."""
-    properties, metadata = table.properties, table.metadata
-    if retain_ms is None:
-        default = TableProperties.MAX_SNAPSHOT_AGE_MS_DEFAULT
-        retain_ms = int(properties.get(TableProperties.MAX_SNAPSHOT_AGE_MS, default))
-    protected = {ref.snapshot_id for ref in metadata.refs.values()}
-    for name, ref in metadata.refs.items():
-        if name != MAIN_BRANCH and ref.snapshot_ref_type == "branch":
-            history = ancestors_of(table.snapshot_by_id(ref.snapshot_id), metadata)
-            protected.update(snapshot.snapshot_id for snapshot in history)
-    newest_first = sorted(metadata.snapshots, key=lambda each: -each.timestamp_ms)
-    minimum = int(properties.get(TableProperties.MIN_SNAPSHOTS_TO_KEEP, 1))
-    recent = int(properties.get(RECENT_SNAPSHOTS, len(newest_first)))
-    cutoff_ms = max(_now_ms(), metadata.last_updated_ms) - retain_ms
-    aged, thinned = [], []
-    for rank, (successor, snapshot) in enumerate(pairwise(newest_first), 1):
-        if rank < minimum or snapshot.snapshot_id in protected:
-            continue
-        is_same_hour = successor.timestamp_ms // _HOUR_MS == snapshot.timestamp_ms // _HOUR_MS
-        if successor.timestamp_ms <= cutoff_ms:
-            aged.append(snapshot)
-        elif rank >= recent and is_same_hour:
-            thinned.append(snapshot)
-    return aged, thinned
+def _log_warnings(table: Table, expiry: Expiry) -> None:
+    for warning in expiry.warnings:
+        _log.warning("iceberg_maintenance_limited", table=".".join(table.name()), reason=warning)
+
+
+def _origins(version: TableVersion, snapshot: Snapshot) -> set[int | None]:
+    """Return the IDs of the snapshots that added the files of a snapshot."""
+    manifests = read_manifests(snapshot, version.files)
+    return {entry.snapshot_id for manifest in manifests for entry in version.entries(manifest)}
 
 
 def _used_files(version: TableVersion, snapshots: Iterable[Snapshot]) -> set[str]:

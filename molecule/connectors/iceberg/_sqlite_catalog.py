@@ -55,8 +55,12 @@ class SqliteCatalog(SqlCatalog):
             self._files.discard(self._commit.written)
             raise
 
-    def _update_and_stage_table(self, *args: Any, **kwargs: Any) -> StagedTable:
-        staged = super()._update_and_stage_table(*args, **kwargs)
+    def _update_and_stage_table(
+        self, current_table: Table | None, *args: Any, **kwargs: Any
+    ) -> StagedTable:
+        staged = super()._update_and_stage_table(current_table, *args, **kwargs)
+        if current_table and current_table.refs().keys() - staged.refs().keys():
+            raise CommitFailedException("an expiring snapshot has a new tag or branch")
         self._commit.written = [staged.metadata_location]
         return staged
 

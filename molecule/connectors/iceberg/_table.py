@@ -23,11 +23,8 @@ from sqlalchemy.exc import IntegrityError
 from molecule import sdk
 from molecule.connectors.iceberg import _schemas, _snapshots
 from molecule.connectors.iceberg._errors import conflict, explained
-from molecule.connectors.iceberg._maintenance import (
-    RECENT_SNAPSHOTS,
-    UNCOMMITTED_AGE_S,
-    Maintenance,
-)
+from molecule.connectors.iceberg._expiry import RECENT_SNAPSHOTS
+from molecule.connectors.iceberg._maintenance import UNCOMMITTED_AGE_S, Maintenance
 from molecule.connectors.iceberg._merging import KeyRemoval
 from molecule.connectors.iceberg._reading import TableVersion, may_contain
 from molecule.connectors.iceberg._snapshots import FileChange
@@ -115,7 +112,7 @@ class IcebergTable:
                 return RECENT_SNAPSHOTS in version.table.properties
         return False
 
-    def maintain(self, retain_ms: int | None, before_commit: Callable[[], None]) -> dict[str, int]:
+    def maintain(self, retain_ms: int | None, before_commit: Callable[[], None]) -> dict[str, Any]:
         """Compact the table, expire its snapshots and delete unused files."""
         with explained(self._name, self._storage):
             _snapshots.check_writable(self._load_existing())

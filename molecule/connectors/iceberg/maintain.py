@@ -25,8 +25,9 @@ from molecule.connectors.iceberg.connector import Iceberg
         effect=None,
         connection=True,
         errors=(
-            "permanent: no such table, access denied. data: invalid table name. transient: catalog "
-            "or storage failure. A failing table fails the step after the others are done."
+            "permanent: no such table, access denied, a malformed table property. data: invalid "
+            "table name. transient: catalog or storage failure. A failing table fails the step "
+            "after the others are done."
         ),
         across_failover="The step is repeated, which changes no rows.",
         example=sdk.Example(

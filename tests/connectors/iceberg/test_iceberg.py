@@ -35,10 +35,6 @@ async def lake(tmp_path: Path) -> AsyncIterator[Lake]:
         yield found
 
 
-def set_properties(lake: Lake, properties: dict[str, str]) -> None:
-    lake.table().transaction().set_properties(properties).commit_transaction()
-
-
 def stored(root: Path, pattern: str = "*.parquet") -> set[str]:
     return {f"file://{path}" for path in root.rglob(pattern)}
 
@@ -232,8 +228,8 @@ async def test_small_writes_do_not_pile_up(
 ) -> None:
     monkeypatch.setattr(_maintenance, "_HOUR_MS", 10**15)
     await lake.write("append", {"id": [0]})
-    kept = {"molecule.recent-snapshots": "1", "write.metadata.previous-versions-max": "2"}
-    set_properties(lake, kept)
+    kept = {"molecule.max-snapshots": "1", "write.metadata.previous-versions-max": "2"}
+    lake.set_properties(kept)
     for number in range(1, 10):
         await lake.write("append", {"id": [number]})
     (snapshot,) = lake.table().snapshots()
@@ -289,7 +285,7 @@ async def test_no_file_outside_the_folder_is_used(lake: Lake, tmp_path_factory: 
     outside = tmp_path_factory.mktemp("outside")
     await lake.write("append", {"id": [1]})
     for path in (str(outside), f"{lake.table().location()}/../../../{outside.name}"):
-        set_properties(lake, {"write.data.path": path})
+        lake.set_properties({"write.data.path": path})
         with pytest.raises(StepError, match=r"outside|not a valid path"):
             await lake.write("append", {"id": [2]})
     for name in ("../x", "a/b", "", "a.b.c"):
