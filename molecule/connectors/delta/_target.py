@@ -16,6 +16,7 @@ import structlog
 from molecule import sdk
 from molecule.connectors.delta import _layout, _predicates
 from molecule.connectors.delta._folder import TableFolder
+from molecule.connectors.delta._generated_columns import marked, supplied_fields
 from molecule.connectors.delta._history import History
 from molecule.connectors.delta._merging import Merge
 from molecule.connectors.delta._retention import Retention, checkpoint_obstacle, compaction_obstacle
@@ -57,7 +58,7 @@ class DeltaTarget:
         import pyarrow as pa
 
         with self._folder.explained():
-            return pa.schema(self._table.schema().to_arrow()) if self._table else None
+            return marked(pa.schema(self._table.schema().to_arrow())) if self._table else None
 
     def scan(
         self, columns: Sequence[str] = (), among: Mapping[str, Any] | None = None
@@ -133,7 +134,7 @@ class DeltaTarget:
         planned = {field.name.lower(): (field.name, field.type) for field in plan.schema}
         return all(
             planned.get(field.name.lower()) == (field.name, field.type)
-            for field in schema
+            for field in supplied_fields(schema, plan.schema)
             if plan.mode is WriteMode.MERGE or field.name.lower() in planned
         )
 
@@ -142,11 +143,12 @@ class DeltaTarget:
 
         table = self._table
         partition_by = self._partition_columns(plan)
-        partitions = _layout.count_partitions(plan.batches(), partition_by) if partition_by else 1
+        known = [name for name in partition_by if name in plan.schema.names]
+        partitions = _layout.count_partitions(plan.batches(), known) if known else 1
         rows, predicate = self._rows(plan)
-        if partition_by:
-            rows = _layout.by_partition(rows, partition_by)
-        if table and partition_by and plan.mode is WriteMode.MERGE:
+        if known:
+            rows = _layout.by_partition(rows, known)
+        if table and partition_by and (plan.mode is WriteMode.MERGE or known != partition_by):
             partitions = max(partitions, len(table.partitions()))
         appends = table is not None and plan.mode is WriteMode.APPEND
         options: dict[str, Any]
@@ -158,7 +160,9 @@ class DeltaTarget:
             options = {"mode": "append" if appends else "overwrite", "predicate": predicate}
             if plan.resets_schema:
                 options["schema_mode"] = "overwrite"
-            elif plan.schema.names != [field.name for field in table.schema().fields]:
+            elif plan.schema.names != [
+                field.name for field in supplied_fields(self.describe(), plan.schema)
+            ]:
                 options["schema_mode"] = "merge"
         now_ms = int(time.time() * 1000)
         transaction = Transaction(_ID_PREFIX + plan.effect_key, plan.checksum, now_ms)

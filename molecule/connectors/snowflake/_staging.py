@@ -5,7 +5,7 @@ Both objects end with the session. The files are built in memory, so no row reac
 
 import io
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -20,15 +20,30 @@ FILE_BYTES: Final = 32 * 1024 * 1024
 _FORMAT: Final = "TYPE = PARQUET USE_LOGICAL_TYPE = TRUE BINARY_AS_TEXT = FALSE NULL_IF = ()"
 
 
-def stage(session: Session, plan: WritePlan, load_id: str) -> str:
-    """Return the name of a table with the plan's rows, whose columns are C0, C1 and so on."""
+class StagedRows(NamedTuple):
+    """A table with the columns of a plan's batches, which are named C0, C1 and so on."""
+
+    table: str
+    omissions: set[frozenset[str]]
+    """Each set of columns that a row omits. Without rows, it has only the empty set."""
+
+
+def stage(session: Session, plan: WritePlan, load_id: str) -> StagedRows:
+    """Upload the plan's rows."""
+    omissions: set[frozenset[str]] = set()
+
+    def batches() -> Iterator[Any]:
+        for batch in plan.batches():
+            omissions.update(plan.omissions(batch))
+            yield batch
+
     name = f"_MOLECULE_STAGE_{load_id}"
     schema = pa.schema([(f"C{at}", field.type) for at, field in enumerate(plan.batch_schema)])
     columns = ", ".join(f"{field.name} {ColumnType.of(field.type)}" for field in schema)
     session.run(f"CREATE TEMPORARY TABLE {name} ({columns})")
     session.run(f"CREATE TEMPORARY STAGE {name}")
     sent = 0
-    for number, (content, count) in enumerate(_files(plan.batches(), schema)):
+    for number, (content, count) in enumerate(_files(batches(), schema)):
         put = f"PUT 'file://part-{number}.parquet' @{name} AUTO_COMPRESS = FALSE OVERWRITE = TRUE"
         session.run(put, upload=content)
         sent += count
@@ -42,7 +57,7 @@ def stage(session: Session, plan: WritePlan, load_id: str) -> str:
             message = f"Snowflake staged {loaded} of {sent} rows, so nothing was written"
             raise no_answer(message, "unavailable", sent=None)
         session.run("COMMIT")
-    return name
+    return StagedRows(name, omissions or {frozenset()})
 
 
 def _files(batches: Iterator[Any], schema: Any) -> Iterator[tuple[io.BytesIO, int]]:

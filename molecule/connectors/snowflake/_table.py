@@ -13,12 +13,13 @@ import pyarrow as pa
 from molecule.connectors.snowflake._errors import NOT_FOUND
 from molecule.connectors.snowflake._ledger import Ledger
 from molecule.connectors.snowflake._session import Session
-from molecule.connectors.snowflake._staging import stage
+from molecule.connectors.snowflake._staging import StagedRows, stage
 from molecule.connectors.snowflake._statements import Statements
+from molecule.connectors.snowflake._successor import create_successor, table_kind
 from molecule.connectors.snowflake._types import ColumnType
 from molecule.connectors.snowflake.names import TableName, quote
 from molecule.sdk import ErrorClass, StepError, refused
-from molecule.sdk.warehouses import WritePlan
+from molecule.sdk.warehouses import HAS_DEFAULT, WritePlan
 
 _FILTER_VALUES_MAX: Final = 1_000
 
@@ -36,13 +37,7 @@ class SnowflakeTable:
     def describe(self) -> Any | None:
         """Return the table's Arrow schema, or None if the role sees no such table."""
         self._described = self._session.describe(self._name)
-        fields = [
-            ColumnType.parse(column["type"])
-            .field(column["name"])
-            .with_nullable(column["null?"] == "Y" or column["default"] is not None)
-            for column in self._described
-        ]
-        return pa.schema(fields) if fields else None
+        return pa.schema(map(_field, self._described)) if self._described else None
 
     def scan(
         self, columns: Sequence[str] = (), among: Mapping[str, Any] | None = None
@@ -99,7 +94,8 @@ class SnowflakeTable:
                 self._replace(current, successor)
             else:
                 self._check_columns(current, statements)
-                self._session.run(statements.apply(self._name, staged))
+                for sql in statements.apply(self._name, staged):
+                    self._session.run(sql)
         plan.before_commit()
         self._ledger.commit(load_id, plan.effect_key, plan.checksum)
         return True
@@ -129,17 +125,16 @@ class SnowflakeTable:
             if name not in actual or not actual[name].holds(type_):
                 raise self._conflict()
 
-    def _build(self, successor: TableName, statements: Statements, staged: str) -> None:
-        if any(column.get("policy name") for column in self._described):
-            raise refused(
-                f"{self._name} must be recreated with other columns, which would remove its "
-                "masking policies; change its columns yourself to "
-                + ", ".join(f"{name} {type_}" for name, type_ in statements.columns.items()),
-                "statement",
-            )
-        self._session.run(statements.create(successor))
-        self._session.run(statements.apply(successor, staged))
-        self._session.run("COMMIT")
+    def _build(self, successor: TableName, statements: Statements, staged: StagedRows) -> None:
+        try:
+            create_successor(self._session, self._name, successor, self._described, statements)
+            for sql in statements.apply(successor, staged):
+                self._session.run(sql)
+            self._session.run("COMMIT")
+        except StepError:
+            with contextlib.suppress(StepError):
+                self._session.run(f"DROP TABLE IF EXISTS {successor}")
+            raise
 
     def _drop_successors(self, current: Session, keep: TableName | None) -> None:
         """Fence earlier writers. No transaction covers `_replace`, but it needs their successor."""
@@ -151,8 +146,9 @@ class SnowflakeTable:
                 current.run(f"DROP TABLE IF EXISTS {table}")
 
     def _replace(self, current: Session, successor: TableName) -> None:
+        kind = table_kind(current, successor)
         try:
-            current.run(f"CREATE OR REPLACE TABLE {self._name} CLONE {successor} COPY GRANTS")
+            current.run(f"CREATE OR REPLACE {kind} {self._name} CLONE {successor} COPY GRANTS")
         except StepError as error:
             if error.error_code == NOT_FOUND:
                 raise self._conflict() from error
@@ -162,6 +158,13 @@ class SnowflakeTable:
     def _conflict(self) -> StepError:
         message = f"another writer changed {self._name} during this write; a retry starts again"
         return refused(message, "conflict", ErrorClass.TRANSIENT_DEFINITE)
+
+
+def _field(column: Mapping[str, Any]) -> Any:
+    field = ColumnType.parse(column["type"]).field(column["name"])
+    if column["default"] is not None:
+        field = field.with_metadata({**(field.metadata or {}), HAS_DEFAULT: b"true"})
+    return field.with_nullable(column["null?"] == "Y")
 
 
 def _types(described: list[dict[str, Any]]) -> dict[str, ColumnType]:

@@ -10,13 +10,15 @@ from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from snowflake.connector import SnowflakeConnection
+from snowflake.connector import SnowflakeConnection, version
 from snowflake.connector.session_manager import ProxySupportAdapter
 from snowflake.connector.vendored.requests import exceptions
 
 from molecule.sdk import StepError, no_answer, not_open, refused, unreachable
 from molecule.sdk.drivers import HttpRoute, HttpRoutes
 
+DRIVER_SERIES: Final = (4, 8)
+"""The releases whose private names this module and `_results` have been tested with."""
 _ATTEMPTS_MAX: Final = 4
 BACKOFF_S: Final = 1
 _BUSY: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
@@ -31,6 +33,7 @@ class Transport:
         self.failure: StepError | None = None
         """The error that ended the session. The driver may wrap it, or ignore it and retry."""
         self.is_signed_in = False
+        self.has_sent = False
         self._failed_attempts = 0
 
     def stop(self) -> None:
@@ -52,11 +55,23 @@ class Transport:
 
 
 class RoutedConnection(SnowflakeConnection):
-    """A connection whose requests all pass through a `Transport`."""
+    """A connection whose requests all pass through a `Transport`, or that fails to open."""
 
     def __init__(self, transport: Transport, **options: Any) -> None:
+        if version.VERSION[:2] != DRIVER_SERIES:
+            raise _unsupported_driver()
         self._transport = transport
+        self._is_routed = False
         super().__init__(backoff_policy=transport.backoff, **options)
+        if not transport.has_sent:
+            self.close(retry=False)
+            raise _unsupported_driver()
+
+    def connect(self, **options: Any) -> None:
+        """Sign in, unless the driver's constructor did not use the overridden attribute."""
+        if not self._is_routed:
+            raise _unsupported_driver()
+        super().connect(**options)
 
     @property
     def _http_config(self) -> Any:
@@ -64,10 +79,12 @@ class RoutedConnection(SnowflakeConnection):
 
     @_http_config.setter
     def _http_config(self, config: Any) -> None:
-        transport = self._transport
+        transport, self._is_routed = self._transport, True
         self._routed_config = config and replace(
             config, adapter_factory=lambda **_: _Adapter(transport)
         )
+        if config and not isinstance(self._routed_config.get_adapter(), _Adapter):
+            raise _unsupported_driver()
 
 
 class _Adapter(ProxySupportAdapter):
@@ -84,6 +101,7 @@ class _Adapter(ProxySupportAdapter):
         transport, url = self._transport, urlsplit(request.url)
         if transport.failure and url.path != "/session":
             raise transport.failure
+        transport.has_sent = True
         try:
             return self._attempt(request, url.netloc, options)
         except StepError as error:
@@ -110,6 +128,15 @@ class _Adapter(ProxySupportAdapter):
         message = f"{server} responded with the status {status}"
         transport.count_attempt(no_answer(message, "unavailable", sent=None))
         return response
+
+
+def _unsupported_driver() -> StepError:
+    series = ".".join(map(str, DRIVER_SERIES))
+    return refused(
+        "the installed snowflake-connector-python might bypass the outbound allow list and the "
+        f"connection's proxy; install snowflake-connector-python=={series}.*",
+        "outbound_refused",
+    )
 
 
 def _network_error(error: OSError, server: str) -> StepError:

@@ -74,6 +74,7 @@ class Snowflake:
     type_table = warehouses.TypeTable(
         decimal_digits_max=limits.DIGITS_MAX,
         has_nanoseconds=True,
+        takes_partial_rows=True,
         text_bytes_max=limits.TEXT_BYTES_MAX,
         binary_bytes_max=limits.BINARY_BYTES_MAX,
     )

@@ -6,8 +6,10 @@ import json
 import re
 import ssl
 import threading
+import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from pathlib import Path
 
 import pytest
 
@@ -352,6 +354,68 @@ async def test_a_reload_does_not_remove_a_masking_policy(server, client):
     server.before("DESCRIBE", lambda: json_result(column))
     error = await error_of(commit(client, "masked", "1", {"n": [1]}, "replace", resets_schema=True))
     assert "masking policies; change its columns yourself to N NUMBER(38,0)" in error.message
+
+
+async def test_a_reload_keeps_the_policies_of_the_columns_that_stay(server, client):
+    def reload(**columns):
+        return commit(client, "kept", "1", columns, "replace", resets_schema=True)
+
+    server.sql("CREATE TABLE kept AS SELECT 'a' ssn, 1::INT n, 'b' card")
+    server.policies["KEPT"] = {"SSN", "CARD"}
+    assert "values of SSN could" in (await error_of(reload(SSN=[1]))).message
+    assert "values of CARD could" in (await error_of(reload(SSN=["c"], PAN=["d"]))).message
+    assert await reload(SSN=["c"], N=["text"])
+    assert server.sql("SELECT * FROM kept") == [("c", "text")]
+    assert server.policies["KEPT"] == {"SSN"}
+
+
+@pytest.mark.parametrize(("mode", "clauses"), [("replace", 64), ("merge", 64), ("merge", 2)])
+async def test_omitted_fields_are_left_to_the_table(server, client, monkeypatch, mode, clauses):
+    monkeypatch.setattr("molecule.connectors.snowflake._statements.UPDATE_CLAUSES_MAX", clauses)
+    name = f"sparse_{mode}_{clauses}"
+    server.sql(f"CREATE TABLE {name} (id INT, a INT NOT NULL DEFAULT 7, b INT DEFAULT 8, c INT)")
+    server.sql(f"INSERT INTO {name} VALUES (0, 0, 0, 0), (1, 0, 0, 0)")
+    fields = [{"a": 1}, {"b": None, "c": 1}, {"b": None}, {"a": 1, "c": 1}, {"a": None}]
+    rows = [{"id": at, **row} for at, row in enumerate(fields)]
+    settings = {"key": ["id"]} if mode == "merge" else {"mode": mode}
+    reply = await write(client, name, rows, **settings)
+    assert [record.position for record in reply.failed_records] == [4]
+    first = [(1, 0, 0), (0, None, 1)] if mode == "merge" else [(1, 8, None), (7, None, 1)]
+    stored = server.sql(f"SELECT a, b, c FROM {name} ORDER BY id")
+    assert stored == [*first, (7, None, None), (1, 8, 1)]
+    reads = re.compile(r'^SELECT .*"SPARSE|T\."[ABC]"(?! = S)')
+    assert not any(reads.search(request["sqlText"]) for request in server.statements)
+
+
+@pytest.mark.parametrize("change", ["release", "attribute", "factory"])
+async def test_nothing_is_sent_if_the_override_may_not_apply(server, client, monkeypatch, change):
+    if change == "release":
+        monkeypatch.setattr("snowflake.connector.version.VERSION", (4, 99, 0, None))
+    elif change == "attribute":
+        monkeypatch.delattr(
+            "molecule.connectors.snowflake._transport.RoutedConnection._http_config"
+        )
+    else:
+        monkeypatch.setattr(
+            "snowflake.connector.session_manager.HttpConfig.get_adapter", lambda _: None
+        )
+    assert "install snowflake-connector-python==" in (await error_of(client.test())).message
+    assert not server.requests
+
+
+async def test_every_request_of_the_allowed_driver_is_routed(server, client, monkeypatch):
+    from molecule.connectors.snowflake._transport import DRIVER_SERIES, _Adapter
+
+    major, minor = DRIVER_SERIES
+    project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text())["project"]
+    (requirement,) = project["optional-dependencies"]["snowflake"]
+    assert requirement.endswith(f">={major}.{minor},<{major}.{minor + 1}")
+    monkeypatch.setattr(_Adapter, "add_headers", lambda _, sent, **__: sent.headers.update(Via="m"))
+    await write(client, "routed", {"n": 1})
+    await query(client, "SELECT * FROM range(6000)")
+    routed = {(target.split("/")[1], headers["Via"]) for target, headers in server.requests}
+    assert routed >= {(path, "m") for path in ("session", "queries", "fs_bucket", "chunks")}
+    assert all(via for _, via in routed)
 
 
 async def test_a_slow_query_leaves_the_workers_threads_free(server, client):

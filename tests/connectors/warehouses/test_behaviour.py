@@ -4,6 +4,7 @@ import itertools
 import json
 from contextlib import nullcontext
 from dataclasses import replace
+from operator import itemgetter
 
 import pytest
 
@@ -209,3 +210,24 @@ async def test_a_replicated_load_gives_the_table_the_columns_of_its_source(table
     source = replace(source, columns={"id": "integer", "v": "text"})
     await table.write([{"id": 1, "v": "x"}], source=source)
     assert await table.rows() == [{"id": 1, "v": "x"}]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("partition_by", [None, ["twice"]])
+async def test_delta_computes_its_generated_columns(tmp_path, partition_by):
+    from deltalake import DeltaTable, Field, Schema
+
+    twice = Field("twice", "long", metadata={"delta.generationExpression": "n * 2"})
+    schema = Schema([Field("id", "long"), twice, Field("n", "long")])
+    async with delta_lakes.opened(tmp_path) as client:
+        table = Table("delta", client)
+        DeltaTable.create(tmp_path / table.name, schema, partition_by=partition_by)
+        await table.write([{"id": 1, "n": 1}, {"id": 2, "n": 2}], mode="replace")
+        reply = await table.write([{"id": 3, "n": 3, "twice": 0}, {"id": 4, "n": 4}])
+        assert "left twice for the table to compute" in reply.detail
+        await table.write([{"id": 1, "n": 5}, {"id": 3}], key=["id"])
+        assert await table.tuples() == [(1, 10, 5), (2, 4, 2), (3, 6, 3), (4, 8, 4)]
+        await table.write([{"id": 5, "twice": 8}], key=["twice"])
+        await table.write([{"id": 1, "n": 6, "new": "x"}], key=["id"])
+        expected = [(1, 12, 6, "x"), (2, 4, 2, None), (3, 6, 3, None), (5, 8, 4, None)]
+        assert list(map(itemgetter("id", "twice", "n", "new"), await table.rows())) == expected
