@@ -12,6 +12,8 @@ class ListTraits:
     """The step is a replacement that no row may miss, even after a handled error."""
     accepts_lost_rows: bool = False
     """The user allows such a replacement although rows were set aside before it."""
+    applies_changes: bool = False
+    """The step can replace, update and delete the rows of a replicated table; see `Write`."""
     carries_state: bool = False
     """The result for a document depends on the earlier ones, so a redrive needs their state."""
     reads_batches: bool = False

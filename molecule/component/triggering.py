@@ -7,7 +7,7 @@ Invariant: a trigger acknowledges an event at its source only after `submit` has
 same event always has the same idempotency key.
 """
 
-from collections.abc import Awaitable, Hashable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol
 
@@ -17,6 +17,7 @@ from molecule.component.spec import Field
 from molecule.model.document import Document, DocumentRef
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime.replicated_tables import Destination, TableState
 
 BAD_RECORDS = "bad_records"
 """The field of `$trigger` in which a file's first document counts the unreadable records."""
@@ -210,6 +211,8 @@ class TriggerContext(Protocol):
     """The number of events that were skipped as duplicates so far."""
     destinations: Sequence[str] = ()
     """The type, `url` and `table` of each step that writes through a connection."""
+    destinations_of: Callable[[TableState], list[Destination]] | None = None
+    """Returns the writes that take a replicated table, if the process's steps see rows."""
     connection_key: Hashable = None
     """Equal for triggers whose connections have the same environment, name, settings and
     credentials. None if the trigger must share nothing with others.

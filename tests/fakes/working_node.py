@@ -80,14 +80,18 @@ class WorkingNode:
 
     async def poll(self):
         """Let the trigger take what its source has, and stop it."""
+        with contextlib.suppress(OwnerDied):
+            await (await self.trigger(_FewPolls))._run_once()
+
+    async def trigger(self, runner):
+        """Assign the trigger, and return an instance of this `TriggerRunner` class for it."""
         node, state = self.node, self.node.state
         owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
         assignment = c.AssignTrigger(epoch=state.epoch, environment="dev", process="job", **owner)
         await node.commit_command(assign_trigger=assignment)
         order = assignment_messages.trigger_message(state, state.triggers["dev", "job"])
         await self._send_packages(w.ToWorker(run_trigger=order))
-        with contextlib.suppress(OwnerDied):
-            await _FewPolls(order, self._services(order))._run_once()
+        return runner(order, self._services(order))
 
     async def retry(self, execution):
         return await self._submit(d.SubmitRequest(retry_of=execution))

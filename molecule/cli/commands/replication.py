@@ -31,7 +31,8 @@ def status(
         output.show(replication, form=shared.output)
         return
     rows = [{**each, "detail": each["error"] or each["note"]} for each in replication["tables"]]
-    output.print_table(rows, _STATUS_COLUMNS)
+    step = ["step"] if len({row.get("step") or "" for row in rows} - {""}) > 1 else []
+    output.print_table(rows, [*step, *_STATUS_COLUMNS])
     if replication["trigger_state"] != "running":
         facts = (replication["trigger_state"], replication["trigger_error"])
         output.print_status(f"the trigger is {': '.join(filter(None, facts))}")
@@ -107,7 +108,10 @@ def compare(
     elif results:
         rows = [{**table, "detail": table["detail"] or table["error"]} for table in results]
         step = ["step"] if len({table["step"] for table in results}) > 1 else []
-        output.print_table(rows, [*step, *_COMPARISON_COLUMNS])
+        omitted = ["not_compared"] if any(table.get("not_compared") for table in results) else []
+        output.print_table(rows, [*step, *_COMPARISON_COLUMNS, *omitted])
+        if not tables and (skipped := comparison.get("skipped_tables")):
+            output.print_status(f"tables not compared: {', '.join(skipped)}")
     if comparison["error"]:
         raise Failure(f"could not compare {process}", why=comparison["error"])
     if unread := [table["table"] for table in results if table["result"] == "error"]:

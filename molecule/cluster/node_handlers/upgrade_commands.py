@@ -9,13 +9,14 @@ intended: it must not load this state or accept it as a snapshot.
 
 from typing import Final
 
-from molecule.cluster.handlers.deployments.deployment_commands import actor_text
+from molecule.cluster.handlers.deployments.deployment_commands import actor_text, unassign_trigger
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records.upgrade import Upgrade
+from molecule.model.runtime import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
@@ -49,8 +50,19 @@ def finalize_later_upgrade(
     upgrade = Upgrade(
         state.time_ms, actor_text(command.actor), step_records.truncate(state, command.reason)
     )
+    if state.rules_version < feature_gates.REPLICATED_ROWS <= command.rules:
+        _restart_replications(state, changes)
     activate_rules(state, command.rules, upgrade, changes)
     return Applied(state.rules_version)
+
+
+def _restart_replications(state: ClusterState, changes: Changes) -> None:
+    """Restart the triggers that learn the rules version only when they start."""
+    for name, assigned in sorted(state.triggers.items()):
+        version = state.versions.get((assigned.process, assigned.version))
+        if version is not None and version_traits.REPLICATES in version.traits:
+            changes.deployments_changed = True
+            unassign_trigger(state, changes, name)
 
 
 def activate_rules(state: ClusterState, rules: int, upgrade: Upgrade, changes: Changes) -> None:

@@ -25,6 +25,9 @@ FIRST_RELEASE: Final = 5
 LANGUAGE_DEFAULTS: Final = 10
 """The rules version from which a file's language version alone selects its defaults."""
 
+REPLICATED_ROWS: Final = 10
+"""The rules version from which the steps of a replication see changes as rows."""
+
 FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 """The commands that may enter the log before their rules version is active, to activate it."""
 

@@ -295,6 +295,17 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         "moves to the `failed` folder instead of counting as completed.",
     ),
     Default(
+        owner="trigger",
+        types=("sql.replicate",),
+        path="shape",
+        version_1="auto",
+        version_2="rows",
+        release_0_5="auto",
+        effect="With `rows`, a step that cannot be right on changed rows is refused. With `auto`, "
+        "its process gets change events.",
+        applies=lambda trigger: _text(trigger, "method") != "full",
+    ),
+    Default(
         owner="options",
         path="outage_wait",
         version_1="0s",

@@ -348,6 +348,17 @@ class StateDefinition:
 
 
 @dataclass(frozen=True, slots=True)
+class RowShape:
+    """The steps of a replication that see rows, as they are written; see `row_shape.py`."""
+
+    steps: tuple[StepNode, ...] = ()
+    volatile: frozenset[str] = frozenset()
+    """The functions and variables whose values differ between executions."""
+    functions: tuple[str, ...] = ()
+    """The source of each custom function that the process calls."""
+
+
+@dataclass(frozen=True, slots=True)
 class RowSource:
     """A step whose rows are matched by content, because the step `writer` relies on their ids."""
 
@@ -492,6 +503,7 @@ class ProcessDefinition:
     rereads: RereadPlan = field(default_factory=RereadPlan)
     flow: RecordFlow = field(default_factory=RecordFlow)
     progress: ProgressPlan = field(default_factory=ProgressPlan)
+    row_shape: RowShape | None = field(default=None, kw_only=True)
     versioned_settings: tuple[VersionedSetting, ...] = ()
     """The settings whose defaults depend on the language version, also in called processes."""
 

@@ -26,7 +26,6 @@ from molecule.definition.process import (
 from molecule.definition.process.checks import (
     not_found_checks,
     replacement_checks,
-    replication_checks,
     spread_checks,
     volatile_checks,
 )
@@ -39,6 +38,8 @@ from molecule.definition.process.model import (
     TriggerNode,
 )
 from molecule.definition.process.options import OPTION_NAMES, read_options
+from molecule.definition.process.replication import checks as replication_checks
+from molecule.definition.process.replication import row_shape
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
 from molecule.definition.process.subprocess_calls import ProcessIndex
@@ -161,6 +162,7 @@ class _ProcessParser:
         if trigger is None:
             return None
         replacement_checks.check(filled, self.reader, trigger, steps)
+        steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         return ProcessDefinition(
             ProcessName(name),
@@ -178,6 +180,7 @@ class _ProcessParser:
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
             schemas=tuple(self.reader.schemas.values()),
             versioned_settings=tuple(dict.fromkeys(self.steps.defaults.settings)),
+            row_shape=shape,
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
             progress=progress_plan.plan(steps, trigger),

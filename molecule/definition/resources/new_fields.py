@@ -124,6 +124,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.call", "results"): 9,
     ("sql.cdc", "adopt_slot"): 8,
     ("sql.cdc", "tables"): 9,
+    ("sql.replicate", "shape"): 10,
     ("sql.query", "cursor"): 8,
     ("sql.query", "lookback"): 8,
     ("sql.query", "since"): 8,

@@ -9,8 +9,9 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component import failed_records
-from molecule.component.contract import Emit, FailedRecord
+from molecule.component.contract import Emit, FailedRecord, Reply
 from molecule.component.http_response import Answer
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -87,6 +88,19 @@ def with_located_rows(
     run.register_parent(sequence, document)
     valid = run.lists.documents(_children(document, reply.values, reply.types))
     return list(run.lists.collect(located_rows.locate(document, valid, reply.rows)))
+
+
+def with_trigger_facts(
+    run: Run, sequence: Sequence, document: Document, reply: Reply
+) -> list[Document]:
+    """Return the documents of a reply that has `trigger_facts`."""
+    run.register_parent(sequence, document)
+    children, shared = _children(document, reply.values, reply.types), document.properties
+    trigger = shared.get(TRIGGER_PROPERTY, {})
+    return [
+        replace(child, properties={**shared, TRIGGER_PROPERTY: {**trigger, **facts}})
+        for child, facts in zip(children, reply.trigger_facts, strict=True)
+    ]
 
 
 def _children(parent: Document, values: Iterable[Any], types: FieldTypes) -> list[Document]:

@@ -360,6 +360,11 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         return
     if isinstance(event.reply, LocatedReply) and event.reply.rows.lines:
         _finish_located(run, frame, event.reply)
+    elif event.reply.trigger_facts:
+        outputs = step_outcomes.with_trigger_facts(
+            run, frame.sequence, _current(frame), event.reply
+        )
+        _finish_with_outputs(run, frame, outputs)
     else:
         _finish_with_values(run, frame, values, event.reply.types)
 
@@ -394,6 +399,10 @@ def _finish_located(run: Run, frame: Effects, reply: LocatedReply) -> None:
         run.with_batches(frame.node, partial(_finish_located, run, frame, reply))
         return
     outputs = step_outcomes.with_located_rows(run, frame.sequence, _current(frame), reply)
+    _finish_with_outputs(run, frame, outputs)
+
+
+def _finish_with_outputs(run: Run, frame: Effects, outputs: list[Document]) -> None:
     request_accounting.on_output(run, frame, outputs)
     operation_progress.finish_document(frame, outputs)
     proceed(run, frame)

@@ -1,6 +1,6 @@
 """The responses about the tables that an `sql.replicate` trigger copies."""
 
-from typing import Literal
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict
 
@@ -11,6 +11,7 @@ class ReplicatedTableShape(TypedDict):
     """One table. `lag_ms` is the age of the target's data, or null if it is not copied."""
 
     table: Metadata[str]
+    step: Metadata[str]
     state: Metadata[Literal["loading", "replicating", "waiting", "failing", "held", "dropped"]]
     lag_ms: Metadata[int | None]
     rows_set_aside: Metadata[int]
@@ -41,6 +42,7 @@ class ComparedTable(TypedDict):
     source_checksum: Metadata[str]
     target_checksum: Metadata[str]
     different_columns: Metadata[list[str]]
+    not_compared: NotRequired[Metadata[list[str]]]
     detail: Metadata[str]
     error: ErrorText[str]
 
@@ -52,4 +54,5 @@ class ComparisonShape(TypedDict):
     finished: Metadata[bool]
     matches: Metadata[bool]
     tables: list[ComparedTable]
+    skipped_tables: Metadata[list[str]]
     error: ErrorText[str]

@@ -3,7 +3,7 @@
 Each table has a group, to which its executions belong. One more group describes the source.
 """
 
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from enum import StrEnum
 from typing import Any, Final, Self
 from urllib.parse import quote
@@ -48,6 +48,10 @@ class TableState(_Record):
 
     table: str = ""
     """The name that patterns and operators use, with the schema unless that is the default one."""
+    origin: str = ""
+    """The source table, if this is one of its further copies. `table` is then `ORIGIN@STEP`."""
+    step: str = ""
+    """The path of the write that this copy belongs to, or "" if each execution runs all writes."""
     target: str = ""
     source: str = ""
     """The table as written after FROM."""
@@ -90,6 +94,26 @@ class TableState(_Record):
     """The failures since the last success."""
     retry_at_ms: int = 0
 
+    def as_copy_of(self, first: "TableState") -> "TableState":
+        """Return this state with the columns of the table's first copy."""
+        return replace(
+            self,
+            origin=first.table,
+            target=first.target,
+            source=first.source,
+            source_columns=first.source_columns,
+            column_ids=first.column_ids,
+            key=first.key,
+            excluded=first.excluded,
+            hashed=first.hashed,
+            held=first.held,
+        )
+
+    @property
+    def source_name(self) -> str:
+        """The name of the source table."""
+        return self.origin or self.table
+
     @property
     def columns(self) -> dict[str, str]:
         """The SQL types of the columns that the target receives."""
@@ -98,6 +122,21 @@ class TableState(_Record):
             for name, declared in self.source_columns.items()
             if name not in self.excluded and name not in self.held
         }
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Destination:
+    """One write step, and what it receives of one source table."""
+
+    step: str
+    place: str
+    """The table and connection that a load replaces, or "" if several sources may share them."""
+    columns: dict[str, str]
+    key: list[str]
+    """The field that has each column of the source's key, or none if the steps change one."""
+    has_steps: bool
+    definition: list[str]
+    """Changes whenever the same source rows may give other rows, or go elsewhere."""
 
 
 @dataclass(frozen=True, slots=True)

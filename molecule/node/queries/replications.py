@@ -41,6 +41,7 @@ class ReplicationQueries:
         table = progress.table
         view = {
             "table": table.table,
+            "step": table.step,
             "state": table.phase,
             "lag_ms": progress.lag_ms(wall_ms()),
             "rows_set_aside": progress.group.dead_letters,

@@ -3,6 +3,7 @@
 from typing import Final
 
 from molecule.component.config import Config
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.errors import InvalidConfig
@@ -49,9 +50,15 @@ class Branch:
         self.into = config.optional_text("into")
         if self.take is not None and self.into is not None:
             raise InvalidConfig("take and into: cannot be used together; remove one of them")
-        self.wanted = len(config.named)
+        self.wanted = self._path_count = len(config.named)
         if self.take is not None and self.take not in config.named:
             path_names = ", ".join(config.named)
             raise InvalidConfig(
                 f"take: there is no path named {self.take}; the paths are {path_names}"
             )
+
+    @property
+    def field_changes(self) -> FieldChanges | None:
+        """The step itself only routes, if all paths run and none is collected."""
+        is_plain = self.into is None and self.wanted == self._path_count
+        return FieldChanges(selects=True) if is_plain else None

@@ -1,6 +1,7 @@
 """The `call` step: run the steps of another process inline."""
 
 from molecule.component.config import Config
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.errors import InvalidConfig
@@ -66,3 +67,8 @@ class Call:
         if self.process is None and not (self.processes and config.has("by")):
             raise InvalidConfig("process is missing: set it, or set both by and processes")
         self.into = config.optional_text("into")
+
+    @property
+    def field_changes(self) -> FieldChanges | None:
+        """The step itself only routes, if it passes on the output of one process."""
+        return FieldChanges(selects=True) if self.process and self.into is None else None

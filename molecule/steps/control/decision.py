@@ -3,6 +3,7 @@
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -36,6 +37,8 @@ from molecule.model.encoding.row_batches import Rows
 )
 class Decision:
     """Routes documents by a condition. Without `else`, non-matching documents pass unchanged."""
+
+    field_changes = FieldChanges(selects=True)
 
     def __init__(self, config: Config) -> None:
         self._condition = config.expression("if")

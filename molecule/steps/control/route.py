@@ -7,6 +7,7 @@ from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression
@@ -69,6 +70,8 @@ _Matcher = Expression | Callable[[str], bool]
 )
 class Route:
     """Routes documents to named paths. Without `default`, unmatched documents pass unchanged."""
+
+    field_changes = FieldChanges(selects=True)
 
     def __init__(self, config: Config) -> None:
         self._by = config.optional_expression("by")

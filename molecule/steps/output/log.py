@@ -2,6 +2,7 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -32,6 +33,8 @@ from molecule.model.document import Document
 )
 class Log:
     """Logs one line per document. The engine limits the number and length of lines."""
+
+    field_changes = FieldChanges()
 
     def __init__(self, config: Config) -> None:
         self._message = config.template("message")

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -37,6 +38,7 @@ from molecule.model.errors import StepError
 class Filter:
     """Filters the list and preserves its order."""
 
+    field_changes = FieldChanges(selects=True)
     sees_each = True
 
     def __init__(self, config: Config) -> None:

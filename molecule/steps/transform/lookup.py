@@ -2,6 +2,7 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -47,6 +48,11 @@ class Lookup:
         self._by = config.expression("by")
         self._set = config.expressions("set")
         self._keep = config.text("missing") == "keep"
+
+    @property
+    def field_changes(self) -> FieldChanges | None:
+        """The fields of `set`, whose expressions read the table."""
+        return FieldChanges(sets={name.removesuffix("[]"): None for name in self._set.items})
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the fields computed from its row."""

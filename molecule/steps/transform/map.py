@@ -10,6 +10,7 @@ from molecule.component.batches.mapping import map_rows, merge_rows, without_fai
 from molecule.component.batches.result_types import mapped_types, value_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error
@@ -114,6 +115,17 @@ class Map:
         if self._whole is not None:
             return self._whole.usage.required
         return self._fields.required_fields if self._fields and not self._nesting else ()
+
+    @property
+    def field_changes(self) -> FieldChanges | None:
+        """The fields of `to`, unless the step reshapes the document."""
+        if self._fields is None or self._reshapes:
+            return None
+        items = self._fields.items.items()
+        sets = {name.removesuffix("[]"): None if "[]" in name else one for name, one in items}
+        typed = self.output_types.shapes if self.output_types else ()
+        converts = typed if self._schema is None else None
+        return FieldChanges(sets=sets, keeps_others=self._merge, converts=converts)
 
     def process(self, document: Document, context: StepContext) -> Emit | list[Emit]:
         """Emit the document with its new value or, with `flatten`, its rows."""

@@ -9,6 +9,7 @@ from molecule.component.batches.mapping import map_rows
 from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -45,6 +46,8 @@ from molecule.model.naming.ids import DocumentId
 )
 class Set:
     """Writes properties, which later steps read as `$properties.NAME`."""
+
+    field_changes = FieldChanges()
 
     def __init__(self, config: Config) -> None:
         self._set = config.expressions("set")

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import Expression
@@ -92,6 +93,11 @@ class Validate:
         self._converts = bool(fields or (self._schema and self._schema.name))
         self.fails_alone = self._converts
         self._names = {name: _names_in(that) for name, that in self._rules}
+
+    @property
+    def field_changes(self) -> FieldChanges | None:
+        """No field gets another value."""
+        return FieldChanges(converts=None if self._converts else ())
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit a valid document to the next step, and an invalid one unchanged to `rejected`."""

@@ -153,6 +153,8 @@ class LongLists:
         """Return the reply with `earlier` and its values in batches, or None if they are few."""
         enough = self.size.short_list_max if reply.next_request is None else self.size.rows_min
         values = (*earlier, *reply.values)
+        if reply.trigger_facts:
+            return None
         if len(values) <= enough or any(isinstance(value, Stored) for value in values):
             return None
         builder = ListBuilder(self.store.store, size=self.size)

@@ -37,9 +37,9 @@ class _Job:
 
 
 def _load_comparison() -> Compare:
-    from molecule.worker.services import table_comparisons
+    from molecule.worker.services.replication import comparisons
 
-    return table_comparisons.compare
+    return comparisons.compare
 
 
 class ComparisonJobs:
@@ -68,6 +68,7 @@ class ComparisonJobs:
                 "finished": False,
                 "matches": False,
                 "tables": [],
+                "skipped_tables": [],
                 "error": "",
             }
             self._jobs[key] = _Job(view, group.create_task(self._run(order, view)))

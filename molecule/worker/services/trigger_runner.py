@@ -18,7 +18,6 @@ from typing import Any, Final
 import structlog
 
 from molecule.component.clients.queue_clients import QueuedItem
-from molecule.component.config import Config
 from molecule.component.contract import Table
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
@@ -31,10 +30,8 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.definition import network_dependencies
-from molecule.definition.process import step_roles
 from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
-from molecule.expression.template import StringTemplate, Template
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
@@ -60,6 +57,7 @@ from molecule.worker.network.connection_monitor import Watch
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.services.replication.destinations import Destinations
 from molecule.worker.services.trigger_throttle import HoldPoint, TriggerThrottle
 
 _log = structlog.get_logger()
@@ -111,6 +109,7 @@ class TriggerRunner(TriggerContext):
         self.tables: Mapping[str, Table] = {}
         self.on_since_ms = order.on_since_ms
         self.activated_at_ms = order.activated_at_ms
+        self._replicates_rows = order.replicates_rows
         self.process = order.process
         self.environment = order.environment
         self.health = TriggerHealthTracker(
@@ -162,7 +161,10 @@ class TriggerRunner(TriggerContext):
             self._has_external_source = node.type not in _INTERNAL_TRIGGERS
             self._polls_queue = node.type in _QUEUE_TRIGGERS
             self.tables = opened.process.tables
-            self.destinations = _destinations(opened)
+            destinations = Destinations(opened.process)
+            self.destinations = destinations.addresses()
+            if opened.process.definition.row_shape and self._replicates_rows:
+                self.destinations_of = destinations.of_table
             self.connection_key = _connection_key(opened, node.connection)
             try:
                 with self._watching(opened, node.connection):
@@ -625,23 +627,6 @@ def _connection_key(opened: OpenedProcess, name: str | None) -> tuple[object, ..
     settings = repr(list(map(connection.config.anything, connection.connector.spec.fields)))
     versions = opened.credentials.versions(environment, connection.credentials)
     return environment, name, hashlib.sha256(settings.encode()).digest(), versions
-
-
-def _destinations(opened: OpenedProcess) -> list[str]:
-    def setting(config: Config, name: str) -> object:
-        value = config.anything(name) if name in config else None
-        shape = value.shape if isinstance(value, Template) else value
-        if isinstance(shape, StringTemplate):
-            return [part if isinstance(part, str) else part.source for part in shape.parts]
-        return shape if isinstance(shape, str) else ""
-
-    connections = opened.process.connections
-    return [
-        f"{step.type} {setting(connections[name].config, 'url')} {setting(step.config, 'table')}"
-        for step in filter(step_roles.delivers, opened.process.definition.all_steps())
-        for name in step.connections
-        if name in connections
-    ]
 
 
 def _describe_event(submission: TriggerSubmission) -> str:

@@ -5,7 +5,7 @@ import math
 import secrets
 from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches.reading import PageReader, read_all
@@ -16,9 +16,12 @@ from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select
 from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.step import BlockingWork
-from molecule.connectors.support.warehouses.target import TableTarget
+from molecule.connectors.support.warehouses.target import TableTarget, match_column
+from molecule.model.document import Document
 from molecule.model.encoding import json_nulls
 from molecule.model.encoding.columns import Column
+from molecule.model.encoding.row_batches import Rows
+from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.responses.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import TableState
@@ -28,6 +31,16 @@ OpenTarget = Callable[[CallContext], AbstractAsyncContextManager[TableTarget]]
 
 _SILENCE_S_MAX: Final = 600
 _SLICE_ROWS: Final = 2_048
+
+
+class Steps(NamedTuple):
+    """The steps before a write, and the fields of their output."""
+
+    transform: Callable[[Document], Document | None]
+    columns: Mapping[str, str]
+    key: list[str]
+    volatile: list[str]
+    """The fields that may get another value each time."""
 
 
 def unread(table: str, error: str = "") -> ComparedTable:
@@ -41,13 +54,19 @@ def unread(table: str, error: str = "") -> ComparedTable:
         source_checksum="",
         target_checksum="",
         different_columns=[],
+        not_compared=[],
         detail="",
         error=error,
     )
 
 
 async def compare(
-    source: Sql, table: TableState, open_target: OpenTarget, conversions: Conversions = EXACT
+    source: Sql,
+    table: TableState,
+    open_target: OpenTarget,
+    conversions: Conversions = EXACT,
+    *,
+    steps: Steps | None = None,
 ) -> ComparedTable:
     """Read the target and then the source, each as of one moment. Raises `StepError`."""
     timeouts = RollingTimeouts()
@@ -60,7 +79,7 @@ async def compare(
             detail = "the target has no such table"
             return unread(table.table) | {"result": "missing", "detail": detail}
         comparison = _Comparison(
-            table, schema, Hasher(source) if table.hashed else None, conversions
+            table, schema, Hasher(source) if table.hashed else None, conversions, steps
         )
         work = BlockingWork(call)
 
@@ -77,27 +96,37 @@ async def compare(
 
 class _Comparison:
     def __init__(
-        self, table: TableState, schema: Any, hasher: Hasher | None, conversions: Conversions
+        self,
+        table: TableState,
+        schema: Any,
+        hasher: Hasher | None,
+        conversions: Conversions,
+        steps: Steps | None,
     ) -> None:
-        self._table, self._hasher = table, hasher
-        names = {name.lower(): name for name in schema.names}
+        self._table, self._hasher, self._steps = table, hasher, steps
+        self._failed_rows = 0
+        columns, key = (dict(steps.columns), steps.key) if steps else (table.columns, table.key)
+        self._volatile = steps.volatile if steps else []
+        if steps:  # A schema may add fields.
+            columns |= {name: "" for name in schema.names if not match_column(name, columns)}
         self._target_names = {
-            name: name if name in schema.names else names[name.lower()]
-            for name in table.columns
-            if name.lower() in names
+            name: found for name in columns if (found := match_column(name, schema.names))
         }
-        self._absent = [name for name in table.columns if name not in self._target_names]
+        # A column of an unknown type is created with its first value.
+        self._absent = [
+            name
+            for name, declared in columns.items()
+            if name not in self._target_names and (declared or not steps)
+        ]
         self._surplus = [name for name in schema.names if name not in self._target_names.values()]
         self._forms = {
             name: form_for(
-                declared,
-                schema.field(self._target_names[name]),
-                conversions.for_column(name, table.key),
+                declared, schema.field(self._target_names[name]), conversions.for_column(name, key)
             )
-            for name, declared in table.columns.items()
-            if name in self._target_names
+            for name, declared in columns.items()
+            if name in self._target_names and name not in self._volatile
         }
-        key = table.key if set(table.key) <= set(self._forms) else []
+        key = key if set(key) <= set(self._forms) else []
         secret = secrets.token_bytes(16)
         self._source = TableChecksum(list(self._forms), key, secret)
         self._target = TableChecksum(list(self._forms), key, secret)
@@ -105,11 +134,27 @@ class _Comparison:
     def add_source(self, columns: Mapping[str, Column], count: int) -> None:
         if self._hasher is not None:
             columns = self._hasher.hash_columns(self._table.hashed, columns)
+        if self._steps is not None:
+            columns, count = self._transformed(self._steps, Rows(count, columns))
         cells = {
             name: form.of_source(json_nulls.cells_of(columns[name]))
             for name, form in self._forms.items()
         }
         self._source.add(cells, count)
+
+    def _transformed(self, steps: Steps, rows: Rows) -> tuple[Mapping[str, Column], int]:
+        kept = []
+        for document in rows.documents():
+            try:
+                if (result := steps.transform(document)) is not None:
+                    kept.append(result)
+            except StepError:
+                self._failed_rows += 1
+        fields = Rows.of_documents(kept).fields() if kept else {}
+        for name in fields.keys() - self._target_names.keys() - set(self._absent):
+            if any(value is not None for value in fields[name].values):
+                self._absent.append(name)
+        return {**dict.fromkeys(self._forms, Column([None] * len(kept))), **fields}, len(kept)
 
     def add_target(self, batch: Any) -> None:
         for start in range(0, batch.num_rows, _SLICE_ROWS):
@@ -132,6 +177,12 @@ class _Comparison:
             f"values differ in {', '.join(changed)}": changed,
             f"the target lacks {', '.join(self._absent)}": self._absent,
             f"only the target has {', '.join(self._surplus)}": self._surplus,
+            f"the steps fail for {self._failed_rows} source rows": self._failed_rows,
+        }
+        omitted = {
+            "excluded": self._table.excluded,
+            "held": self._table.held,
+            "differs between executions": self._volatile,
         }
         detail = "; ".join(text for text, applies in findings.items() if applies)
         result: ComparedTable = unread(self._table.table) | {
@@ -141,6 +192,7 @@ class _Comparison:
             "source_checksum": source.digest,
             "target_checksum": target.digest,
             "different_columns": [*changed, *self._absent, *self._surplus],
+            "not_compared": [f"{one} ({why})" for why, names in omitted.items() for one in names],
             "detail": detail,
         }
         return result

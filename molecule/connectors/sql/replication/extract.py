@@ -17,8 +17,10 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import statement_error
 from molecule.connectors.sql.incremental import Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most
+from molecule.connectors.sql.replication import changed_rows
 from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select
+from molecule.connectors.sql.replication.row_output import RowOutput
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding import json_nulls
@@ -86,10 +88,19 @@ class SqlExtract(ListTraits):
             raise statement_error(_NOT_AN_ORDER)
         if order["number"] <= table.settled or table.is_load_due:
             return Reply((), "skipped, because a later execution has these rows")
+        if "changes" in order and "rows" in order:
+            return await asyncio.to_thread(_changed_rows, order, table, builder)
         if "changes" in order:
             output = await asyncio.to_thread(_list_changes, order["changes"], builder)
             return Reply(output, f"{builder.count} changes")
         return await _load(client, table, order, call, builder)
+
+
+def _changed_rows(order: Mapping[str, Any], table: TableState, builder: ListBuilder) -> Reply:
+    output = RowOutput(builder, order["rows"])
+    for page in changed_rows.pages(order, table):
+        output.add(*page)
+    return output.reply(f"{len(order['changes'])} changes")
 
 
 def _list_changes(changes: list[Any], builder: ListBuilder) -> tuple[Any, ...]:
@@ -116,6 +127,7 @@ async def _load(
     is_full = order["number"] == table.load
     # A load or an unsuccessful execution may have changed the target since the last digest.
     digest = hashlib.sha256(encode_value([table.load, table.unsuccessful]))
+    rows = RowOutput(builder, order["rows"]) if "rows" in order else None
 
     def transform(columns: Mapping[str, Column]) -> Mapping[str, Column]:
         columns = hasher.hash_columns(table.hashed, columns) if hasher else columns
@@ -123,6 +135,8 @@ async def _load(
             digest.update(column.json)
             if json_nulls.may_be_in(column):
                 digest.update(encode_value(column.value_types()))
+        if rows is not None and rows.has_steps and not is_full:
+            rows.remove(columns)
         return columns
 
     if "cursor" in order:
@@ -140,6 +154,9 @@ async def _load(
     detail = f"{count} rows, {await load.finish()}" if load else f"{count} rows"
     if not is_full and await _is_repeat(order["state"], digest.hexdigest(), call):
         return Reply((), f"{detail}; the last execution read the same rows")
+    if rows is not None:
+        await asyncio.to_thread(rows.take_read, "snapshot" if is_full else "update", output)
+        return await asyncio.to_thread(rows.reply, detail, is_load=is_full)
     return Reply(([],) if is_full and not count else output, detail, types=builder.types)
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import FailedRecord, JointPart
-from molecule.connectors.support.warehouses.replication import ReplicatedTable
+from molecule.connectors.support.warehouses.replication import ReplicatedTable, is_removal
 from molecule.expression.expression import Expression
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.field_types import FieldTypes, unnest
@@ -67,7 +67,7 @@ class ChangeReader:
             if rows.columns is None:
                 values = enumerate(rows.values())
                 reasons = {at: _NOT_A_ROW for at, one in values if not _is_row(one)}
-            deleted = []
+            deleted = [True] * len(rows) if source and is_removal(part.rows.properties) else []
             if self.delete_when is not None:
                 result = self.delete_when.condition_over(rows, part.rows.properties, part.names)
                 deleted = [value is True for value in result.values]

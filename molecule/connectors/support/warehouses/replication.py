@@ -11,6 +11,14 @@ from molecule.model.field_types import FieldTypes
 
 REPLICATION: Final = "replication"
 """The field of the `trigger` property that holds a `ReplicatedTable`."""
+OPERATION: Final = "op"
+"""The field of the `trigger` property that says why `sql.extract` has output a row."""
+DELETE: Final = "delete"
+
+
+def is_removal(properties: Mapping[str, Any]) -> bool:
+    """Return whether the documents of a replicated table are keys to remove."""
+    return bool(properties[TRIGGER_PROPERTY].get(OPERATION) == DELETE)
 
 
 @dataclass(frozen=True, slots=True)

@@ -91,7 +91,7 @@ class Survey:
         settings, source = self.settings, ReplicatedTable.of(part.rows.properties)
         if source is None:
             return TableInput(name, settings.mode or WriteMode.APPEND, settings.key, None)
-        fields = {column: {declared} for column, declared in source.columns.items()}
+        fields = {column: {declared} - {""} for column, declared in source.columns.items()}
         mode, key = settings.mode or source.mode, settings.key or source.key
         return TableInput(name, mode, key, source, fields)
 

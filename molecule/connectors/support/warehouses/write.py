@@ -22,7 +22,11 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import APPENDS, Writes
 from molecule.connectors.support.warehouses.changes import ChangeReader
 from molecule.connectors.support.warehouses.conversions import CONVERSION_FIELDS, Conversions
-from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
+from molecule.connectors.support.warehouses.replication import (
+    REPLICATION,
+    ReplicatedTable,
+    is_removal,
+)
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
 from molecule.connectors.support.warehouses.survey import Survey, TableInput, WriteSettings
 from molecule.connectors.support.warehouses.target import WriteMode, table_error
@@ -80,7 +84,7 @@ class Write(TableStep, ListTraits):
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
-    writes_jointly = joins_rows = True
+    writes_jointly = joins_rows = applies_changes = True
     _base_spec = Spec(
         "",
         title="Write a table",
@@ -166,6 +170,8 @@ class Write(TableStep, ListTraits):
             body["deletes"] = True
         if source := ReplicatedTable.of(document.properties):
             body[REPLICATION] = source.to_json()
+            if is_removal(document.properties):
+                body["deletes"] = True
         return Request(f"write {name}", body, types=document.types)
 
     def values_for(self, request: Request) -> tuple[Any, ...]:

@@ -61,7 +61,7 @@ class ReplicationActions:
                 f"{', '.join(table.held) or 'none'}"
             )
         groups = (
-            replicated_tables.approval_group(*replication.name, table.table, column)
+            replicated_tables.approval_group(*replication.name, table.source_name, column)
             for column in table.held
             if column in columns
         )
@@ -103,6 +103,8 @@ class ReplicationActions:
         ]
         if not names:
             raise Conflict(f"{call.name} copies no table yet; see `molecule replication status`")
+        copies = (one.table for one in replication.tables.values() if one.is_copied)
+        names = [*names, *(table.table for table in copies if table.origin in names)]
         tables = [_copied_table(replication, name) for name in dict.fromkeys(names)]
         nodes = self._nodes(replication)
         if not nodes:
@@ -150,7 +152,9 @@ class ReplicationActions:
             if reply.told.code:
                 error = Conflict if reply.told.code == Conflict.code else Unavailable
                 raise error(f"node {reply.node}: {reply.told.error}")
-            return dict(orjson.loads(reply.told.compared))
+            tables = (one.table for one in replication.tables.values() if not one.is_copied)
+            skipped = [f"{table.table} ({table.phase})" for table in tables]
+            return {**orjson.loads(reply.told.compared), "skipped_tables": skipped}
         raise Unavailable(f"the leader has no contact with node {comparison.node}")
 
 

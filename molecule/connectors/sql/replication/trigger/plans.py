@@ -1,13 +1,14 @@
 """Choose how a table is kept current, given its columns and the trigger's method."""
 
 import hashlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from molecule.connectors.sql.replication.catalog import SourceTable
 from molecule.connectors.sql.replication.trigger.settings import Method, Settings
 from molecule.model.encoding.payload import encode_value
-from molecule.model.runtime.replicated_tables import TableState
+from molecule.model.runtime.replicated_tables import Destination, TableState
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,16 +23,25 @@ class Plan:
     """The fields `cursor` and `lookback`."""
     digest: str = ""
     """Changes whenever the target's rows may no longer fit the source."""
+    destination: Destination | None = None
+    """None if the steps see change events."""
+
+
+def for_destination(plan: Plan, destination: Destination) -> Plan:
+    """Return the plan of one copy of a table."""
+    if plan.method is not Method.FULL and not destination.key:
+        reason = f"its key does not reach step {destination.step} unchanged"
+        plan = _reloading(plan.source, reason)
+    return replace(plan, destination=destination)
+
+
+def _reloading(source: SourceTable, reason: str) -> Plan:
+    return Plan(source, Method.FULL, f"is loaded in full every `reload_every`, because {reason}")
 
 
 def choose(settings: Settings, source: SourceTable, state: TableState) -> Plan:
     """Return the plan without its digest."""
-
-    def reloading(reason: str) -> Plan:
-        return Plan(
-            source, Method.FULL, f"is loaded in full every `reload_every`, because {reason}"
-        )
-
+    reloading = partial(_reloading, source)
     if settings.method is Method.FULL:
         return Plan(source, Method.FULL)
     if not state.key:

@@ -9,8 +9,10 @@ after the states of all tables.
 
 import math
 import uuid
+from collections import Counter
 from contextlib import aclosing
 from dataclasses import replace
+from itertools import chain
 from typing import Final
 
 from molecule.component.triggering import TriggerContext
@@ -31,6 +33,7 @@ _BUFFER_BYTES_MAX: Final = 16 * 1024 * 1024
 _BUFFER_MS_MAX: Final = 5 * 60_000
 """Older changes are queued in the cluster, so that the source can discard its log."""
 _LOADS_MAX: Final = 3
+"""The number of concurrent loads for each write step."""
 _SLOW_LOAD_MS: Final = 60_000
 """A load that takes longer may be stuck, and no longer delays the loads of other tables."""
 
@@ -123,10 +126,11 @@ class Replicator:
                 if sum(table.buffered_bytes for table in tables) >= _BUFFER_BYTES_MAX:
                     await self._relieve_buffers(log)
                 for name in batch.keys() & tables.captured.keys():
-                    tables.captured[name].buffer(batch[name], log.checkpoint)
+                    for table in tables.captured[name]:
+                        table.buffer(batch[name], log.checkpoint)
         self._log_due_ms = now_ms + (self._settings.every_ms if log.is_caught_up else 0)
         await self._refresh()
-        for table in tables.captured.values():
+        for table in chain(*tables.captured.values()):
             is_idle = not table.open and not table.state.is_load_due
             if table.buffered_bytes:
                 if is_idle or now_ms - table.buffered_at_ms >= _BUFFER_MS_MAX:
@@ -144,24 +148,27 @@ class Replicator:
         await self._commit()
 
     def _on_gap(self, name: str, reason: str) -> None:
-        table = self._tables.captured.get(name)
-        if table is not None:
+        for table in self._tables.captured.get(name, ()):
             self._context.report_warning(f"table {table.name} is loaded again: {reason}")
             table.require_load()
 
     async def _start_reads(self, now_ms: int) -> None:
-        loads = sum(
-            table.state.phase == Phase.LOADING and now_ms - table.state.loaded_at_ms < _SLOW_LOAD_MS
+        loads = Counter(
+            table.state.step
             for table in self._tables
             if table.open
+            and table.state.phase == Phase.LOADING
+            and now_ms - table.state.loaded_at_ms < _SLOW_LOAD_MS
         )
-        if loads < _LOADS_MAX and self._refreshed_at_ms < now_ms and self._due(now_ms):
+        may_start = any(loads[table.state.step] < _LOADS_MAX for table, _ in self._due(now_ms))
+        if may_start and self._refreshed_at_ms < now_ms:
             await self._refresh()
         for table, plan in self._due(now_ms):
             if table.state.is_load_due or plan.method is Method.FULL:
-                if loads >= _LOADS_MAX or not await self._prepare_load(table, plan):
+                step = table.state.step
+                if loads[step] >= _LOADS_MAX or not await self._prepare_load(table, plan):
                     continue
-                loads += 1
+                loads[step] += 1
             await table.submit_read(plan, self._tables.hasher)
 
     def _due(self, now_ms: int) -> list[tuple[Table, Plan]]:

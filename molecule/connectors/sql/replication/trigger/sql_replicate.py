@@ -44,6 +44,12 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
                 ("add", "hold"),
                 default="add",
             ),
+            "shape": Field.choice(
+                "What the steps see of a change: the current `rows`, as in a load, or the `events` "
+                "of `sql.cdc`. `auto` chooses events for steps that may need them.",
+                ("rows", "events", "auto"),
+                default="auto",
+            ),
             "prefix": Field.text(
                 "Text before the name of each target table, such as `erp_`.", required=False
             ),

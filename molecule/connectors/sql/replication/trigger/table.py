@@ -98,6 +98,10 @@ class Table:
         if plan.note and plan.note != self.state.note:
             self._context.report_warning(f"table {self.name} {plan.note}")
         self._set(note=plan.note)
+        step = plan.destination.step if plan.destination else ""
+        if step != self.state.step and plan.digest != self.state.definition:
+            self.abandon_executions()
+        self._set(step=step)
         if plan.digest != self.state.definition:
             self._set(definition=plan.digest, failures=0, retry_at_ms=0, error="")
             self.require_load()
@@ -109,6 +113,10 @@ class Table:
         self.plan = None
         self.require_load()
         self._set(phase=phase, error=error, definition="", note="")
+
+    def abandon_executions(self) -> None:
+        """Keep the open executions from writing, because another copy may now have their target."""
+        self._set(settled=self.state.submitted)
 
     def require_load(self) -> None:
         """Discard the buffered changes in favour of a load of all rows."""
@@ -182,7 +190,9 @@ class Table:
             return
         columns = state.columns
         events = [_outgoing(change, state, columns, hasher) for change in changes]
-        if state.is_load_due or self.open >= _OPEN_MAX or None in events:
+        needs_rows = self.plan is not None and self.plan.destination is not None
+        is_whole = all(one and not (needs_rows and one["unchanged"]) for one in events)
+        if state.is_load_due or self.open >= _OPEN_MAX or not is_whole:
             self.require_load()
             return
         state = replace(state, last_change=changes[-1].order, read_at_ms=read_at_ms)
@@ -201,8 +211,14 @@ class Table:
             state=shared,
             number=number,
         )
-        facts = {"name": SQL_REPLICATE, "table": self.name, REPLICATION: write.to_json()}
-        value = {"table": self.name, "state": shared, "number": number, **order}
+        facts: dict[str, Any] = {"name": SQL_REPLICATE, "table": state.source_name}
+        if to := self.plan and self.plan.destination:
+            write = replace(write, key=tuple(to.key), columns=to.columns, changes=False)
+            fields = dict(zip(state.key, to.key, strict=False))
+            order = {**order, "rows": {"key": fields, "has_steps": to.has_steps}}
+            facts["step"] = to.step
+        facts[REPLICATION] = write.to_json()
+        value = {"table": state.source_name, "state": shared, "number": number, **order}
         documents = (Document(DocumentId("0"), value, properties={TRIGGER_PROPERTY: facts}),)
         key = f"{context.environment}/{context.process}/replication/{uuid.uuid4().hex}"
         try:

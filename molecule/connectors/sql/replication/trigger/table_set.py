@@ -13,19 +13,23 @@ from molecule.connectors.sql.replication.trigger.plans import Plan
 from molecule.connectors.sql.replication.trigger.publication import Publication
 from molecule.connectors.sql.replication.trigger.settings import Method, Settings
 from molecule.connectors.sql.replication.trigger.table import Table
+from molecule.model.errors import StepError
 from molecule.model.runtime.replicated_tables import Phase, SourceState, TableState
 
 
 class TableSet:
-    """All tables that the trigger has found."""
+    """All tables that the trigger has found, with one `Table` for each write that takes one.
+
+    The first copy has the table's name, and decides which columns may leave the source.
+    """
 
     def __init__(self, settings: Settings, context: TriggerContext, client: Sql) -> None:
         self._settings, self._context, self._client = settings, context, client
         self._selection = settings.selection
         self.hasher = Hasher(client) if self._selection.hash else None
         self._tables: dict[str, Table] = {}
-        self.captured: dict[str, Table] = {}
-        """The tables that take changes from the log, by their qualified names."""
+        self.captured: dict[str, list[Table]] = {}
+        """The copies that take changes from the log, by the qualified name of their table."""
         self.matched_patterns: list[str] = []
         self._unmatched: list[str] = []
         self._all_names: set[str] = set()
@@ -76,26 +80,56 @@ class TableSet:
     async def refresh(self, publication: Publication | None, log: str) -> None:
         """Give each table its current columns and plan, or the reason why it has none."""
         found = await self.read_catalog()
-        chosen = self._choose_plans(await self._select(found))
-        captured = [plan.source for plan in chosen if plan.method is Method.CDC]
-        errors = await publication.publish(captured) if publication else {}
+        planned = self._choose_plans(await self._select(found))
+        chosen = [copy for plan in planned for copy in await self._copies(plan)]
+        for table in {one for one in self if one.state.origin} - {one for one, _ in chosen}:
+            table.stop(Phase.DROPPED)
+            table.abandon_executions()
+        chosen = list(_with_own_places(chosen))
+        captured = {one.source.name: one.source for _, one in chosen if one.method is Method.CDC}
+        errors = await publication.publish(list(captured.values())) if publication else {}
         self.captured = {}
-        for plan in chosen:
-            table = self._tables[plan.source.name]
-            if table.name in errors:
-                table.stop(Phase.FAILING, errors[table.name])
+        for table, plan in chosen:
+            if plan.source.name in errors:
+                table.stop(Phase.FAILING, errors[plan.source.name])
                 continue
             key_id = self.hasher.key_id if self.hasher and table.state.hashed else ""
-            others = log, key_id, table.reloads, self._context.destinations
-            table.follow(replace(plan, digest=plans.digest(plan, table.state, *others)))
+            reloads = sum(one.reloads for one in {table, self._tables[plan.source.name]})
+            to = plan.destination.definition if plan.destination else self._context.destinations
+            digest = plans.digest(plan, table.state, log, key_id, reloads, to)
+            table.follow(replace(plan, digest=digest))
             if plan.method is Method.CDC:
-                self.captured[plan.source.qualified_name] = table
+                self.captured.setdefault(plan.source.qualified_name, []).append(table)
+
+    async def _copies(self, plan: Plan) -> list[tuple[Table, Plan]]:
+        """Return the copies of one source table, each with its plan."""
+        first = self._tables[plan.source.name]
+        if self._context.destinations_of is None:
+            return [(first, plan)]
+        try:
+            destinations = self._context.destinations_of(first.state)
+        except StepError as error:
+            first.stop(Phase.FAILING, error.message)
+            return []
+        if not destinations:
+            first.stop(Phase.DROPPED)
+        # A write keeps its copy when another one is added before it.
+        destinations = sorted(destinations, key=lambda one: one.step != first.state.step)
+        copies = [(first, plans.for_destination(plan, one)) for one in destinations[:1]]
+        for destination in destinations[1:]:
+            name = f"{first.name}@{destination.step}"
+            if name not in self._tables:
+                self._tables[name] = await Table.read(self._context, name)
+            table = self._tables[name]
+            table.state = table.state.as_copy_of(first.state)
+            copies.append((table, plans.for_destination(plan, destination)))
+        return copies
 
     async def _select(self, found: dict[str, SourceTable]) -> dict[str, SourceTable]:
         """Classify the columns of each table, and return the tables that are not skipped."""
-        known, selected = [table.state for table in self], {}
+        known, selected = [table.state for table in self if not table.state.origin], {}
         protected = self._selection.protected_names(found.values(), known)
-        for name in self._tables.keys() - found.keys():
+        for name in {state.table for state in known} - found.keys():
             self._tables[name].stop(Phase.DROPPED)
             if not self._tables[name].state.source_columns:  # It was skipped, and has no copy.
                 await self._tables.pop(name).save()
@@ -161,3 +195,18 @@ class TableSet:
             else:
                 chosen.append(plans.choose(self._settings, found[name], table.state))
         return chosen
+
+
+def _with_own_places(chosen: list[tuple[Table, Plan]]) -> Iterator[tuple[Table, Plan]]:
+    """Stop each copy whose loads would replace the rows of an earlier one, and yield the others."""
+    owners: dict[str, str] = {}
+    for table, plan in chosen:
+        place = plan.destination.place if plan.destination else ""
+        if place and (owner := owners.setdefault(place, table.name)) != table.name:
+            table.stop(
+                Phase.FAILING,
+                f"table {owner} is also written to {place}; remove `table` from the write, or "
+                f'give it `when: $trigger.table = "{owner}"`',
+            )
+        else:
+            yield table, plan

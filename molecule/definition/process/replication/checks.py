@@ -40,7 +40,7 @@ def _problems(
                 f"may give step {step.path} only some rows of a table",
                 "use a `schedule` with `sql.query` instead",
             )
-        if hasattr(step.component, "joins_rows") and trigger.config.text("method") != "full":
+        if step.joins_rows and trigger.config.text("method") != "full":
             for name in ("mode", "key", "changes"):
                 if name in step.config and step.config.anything(name):
                     yield f"chooses whether step {step.path} replaces or merges", f"remove `{name}`"

@@ -1,0 +1,38 @@
+"""Reduce the change events of one execution to the keys to remove and the current rows."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from molecule.component.batches.list_builder import BATCH_ROWS
+from molecule.model.encoding.columns import Column
+from molecule.model.encoding.payload import encode_value
+from molecule.model.field_types import not_null
+from molecule.model.runtime.replicated_tables import TableState
+
+Page = Mapping[str, Column]
+
+
+def pages(order: Mapping[str, Any], table: TableState) -> Iterator[tuple[str, Page]]:
+    """Yield each page after its operation. A key occurs once, and a `delete` has only the key."""
+    latest: dict[bytes, tuple[str, dict[str, Any], Sequence[str]]] = {}
+    for event in order["changes"]:
+        row = event["row"]
+        if old := event["old"]:
+            latest[encode_value([old[name] for name in table.key])] = "delete", old, ()
+        if row is not None:
+            key = encode_value([row[name] for name in table.key])
+            latest[key] = event["op"], row, event.get("json_nulls", ())
+    types = table.columns
+    for operation in ("delete", "insert", "update"):
+        rows = [one[1:] for one in latest.values() if one[0] == operation]
+        names = table.key if operation == "delete" else list(types)
+        for start in range(0, len(rows), BATCH_ROWS):
+            page = rows[start : start + BATCH_ROWS]
+            yield operation, {name: _column(page, name, types[name]) for name in names}
+
+
+def _column(
+    rows: Sequence[tuple[dict[str, Any], Sequence[str]]], name: str, declared: str
+) -> Column:
+    types = [not_null("jsonb") if name in nulls else declared for _, nulls in rows]
+    return Column.of_typed([row[name] for row, _ in rows], types)

@@ -1,0 +1,1 @@
+"""The rules for the steps of a process that replicates tables."""

@@ -1,0 +1,65 @@
+"""Find out what the expressions of a replication's steps depend on."""
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from molecule.definition.process.state_usage import expressions_in
+from molecule.expression.custom_function import Function
+from molecule.expression.expression import Expression
+from molecule.expression.tokenizer import tokenize
+
+_VOLATILE: Final = frozenset({"$now", "$millis", "$random", "$shuffle", "$uuid", "$variables"})
+_STABLE_FIELDS: Final = {"trigger": {"table", "name", "step"}, "execution": {"process"}}
+_EVENT_FIELDS: Final = frozenset({"op", "row", "old", "key", "unchanged"})
+
+
+def volatile_names(functions: Iterable[Function]) -> frozenset[str]:
+    """Return the functions and variables whose values differ between two executions."""
+    used = {f"${one.name}": set(_words(one.source)) for one in functions}
+    names = set(_VOLATILE)
+    while more := {name for name, words in used.items() if words & names} - names:
+        names |= more
+    return frozenset(names)
+
+
+def is_volatile(settings: object, names: Collection[str]) -> bool:
+    """Return whether a setting reads one of `names`, or a fact about the current execution."""
+    return any(
+        _reads_execution(one) or any(word in names for word in _words(one.source))
+        for one in expressions_in(settings)
+    )
+
+
+def is_same_for_table(settings: object, volatile: Collection[str]) -> bool:
+    """Return whether a setting has one value for all rows of a table, at all times."""
+    return not is_volatile(settings, volatile) and all(
+        one.is_constant and {"properties", "error", "parent"}.isdisjoint(one.program.names)
+        for one in expressions_in(settings)
+    )
+
+
+def may_read_events(settings: object, *, outputs: Iterable[str]) -> bool:
+    """Return whether a step may have been written for the fields of change events."""
+    words = set(outputs)
+    for expression in expressions_in(settings):
+        own = list(_words(expression.source))
+        words.update(word for at, word in enumerate(own) if own[at - 2 : at] != ["$trigger", "."])
+        if "$" in own or "$$" in own or {"replication", "changes"} <= set(own):
+            return True
+    return not _EVENT_FIELDS.isdisjoint(words)
+
+
+def _reads_execution(expression: Expression) -> bool:
+    program = expression.program
+    words = " ".join(_words(expression.source))
+    names_target = words.count("replication") == words.count("replication . table")
+    return any(
+        name not in program.fields
+        or not program.fields[name] <= stable | ({"replication"} if names_target else set())
+        for name, stable in _STABLE_FIELDS.items()
+        if name in program.names
+    )
+
+
+def _words(source: str) -> Iterator[str]:
+    return (token.text.strip("`") for token in tokenize(source))

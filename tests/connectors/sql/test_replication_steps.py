@@ -1,0 +1,147 @@
+"""The steps of a replication treat changed rows like loaded ones, and each target stands alone."""
+
+import pytest
+import pytest_asyncio
+
+from tests.generated.replication import systems
+from tests.generated.replication.stage import staged
+
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
+
+DOMESTIC = {"id": "domestic", "type": "filter", "if": 'country = "US"'}
+CHANGES = (
+    "UPDATE pay SET country = CASE id WHEN 1 THEN 'DE' ELSE 'US' END, at = 2",
+    "INSERT INTO pay VALUES (3, 'US', 'c', 2), (4, 'DE', 'd', 2)",
+)
+
+
+def mapped(**to):
+    return {"id": "shape", "type": "map", "to": to}
+
+
+@pytest_asyncio.fixture(loop_scope="module", scope="module")
+async def servers():
+    async with systems.servers() as running:
+        yield running
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def stage(servers, tmp_path):
+    async with staged(servers, tmp_path, "postgresql", ["delta", "iceberg", "replica"]) as stage:
+        await stage.source.run(
+            "CREATE TABLE pay (id integer PRIMARY KEY, country text, card text, at integer)",
+            "INSERT INTO pay VALUES (1, 'US', 'a', 1), (2, 'DE', 'b', 1)",
+        )
+        yield stage
+
+
+async def copy(stage, *columns, target="delta", table="pay"):
+    rows = await stage.targets[target].rows(table)
+    return sorted(tuple(row[name] for name in columns or row) for row in rows)
+
+
+@pytest.mark.parametrize("language", [1, 2])
+@pytest.mark.parametrize(
+    "method", [{"method": "cdc"}, {"method": "cursor", "cursor": "at"}, {"method": "full"}], ids=str
+)
+async def test_rows_enter_and_leave_a_filter_under_a_renamed_key(stage, method, language):
+    steps = [DOMESTIC, mapped(number="id", card='card & "*"'), stage.write("delta")]
+    await stage.deploy(steps, language=language, every="10s", **method)
+    await stage.catch_up()
+    assert await copy(stage) == [(1, "a*")]
+    await stage.catch_up(*CHANGES)
+    assert await copy(stage) == [(2, "b*"), (3, "c*")]
+    await stage.catch_up("UPDATE pay SET country = 'FR', at = 3")
+    assert await copy(stage) == []
+    assert method["method"] == "full" or stage.tables["pay"].table.load == 1
+
+
+async def test_the_operation_is_beside_the_fields_and_is_named_as_not_compared(stage):
+    steps = [mapped(id="id", why="$trigger.op"), stage.write("delta")]
+    await stage.deploy(steps, language=1, exclude=["card"])
+    await stage.catch_up()
+    await stage.catch_up("UPDATE pay SET at = 2 WHERE id = 2", "INSERT INTO pay VALUES (3)")
+    assert await copy(stage) == [(1, "snapshot"), (2, "update"), (3, "insert")]
+    (result,) = await stage.compare()
+    assert result["result"] == "match"
+    assert result["not_compared"] == ["card (excluded)", "why (differs between executions)"]
+
+
+async def test_compare_sees_only_the_differences_that_the_steps_let_through(stage):
+    await stage.deploy([DOMESTIC, mapped(id="id", size="$length(card)"), stage.write("delta")])
+    await stage.catch_up()
+    await stage.source.run("UPDATE pay SET card = 'z'", "DELETE FROM pay WHERE id = 2")
+    assert (await stage.compare())[0]["result"] == "match"
+    await stage.source.run("UPDATE pay SET card = 'zz'")
+    assert (await stage.compare())[0]["detail"] == "values differ in size"
+
+
+async def test_a_computed_key_makes_the_table_reload_instead_of_missing_deletes(stage):
+    await stage.deploy([mapped(id="id + 100"), stage.write("delta")])
+    await stage.catch_up()
+    await stage.catch_up("DELETE FROM pay WHERE id = 1")
+    assert await copy(stage) == [(102,)]
+    assert "its key does not reach step delta" in stage.tables["pay"].table.note
+
+
+async def test_a_process_that_reads_events_still_gets_them(stage):
+    keep = {"id": "keep", "type": "filter", "if": '$not(op = "delete")'}
+    await stage.deploy([keep, stage.write("delta")], language=1)
+    await stage.catch_up()
+    await stage.catch_up("UPDATE pay SET card = 'z'", "DELETE FROM pay WHERE id = 1")
+    assert await copy(stage, "id", "card") == [(1, "z"), (2, "z")]
+    assert (await stage.compare())[0]["not_compared"] == ["the effect of step keep"]
+
+
+async def test_a_row_that_a_step_sets_aside_arrives_when_it_is_corrected(stage):
+    await stage.source.run("UPDATE pay SET card = '7' WHERE id = 1")
+    step = mapped(id="id", card="$number(card)") | {"on_error": "dead_letter"}
+    await stage.deploy([step, stage.write("delta")])
+    await stage.catch_up()
+    assert await copy(stage) == [(1, 7)]
+    assert (await stage.compare())[0]["detail"] == "the steps fail for 1 source rows"
+    await stage.catch_up("UPDATE pay SET card = '8' WHERE id = 2")
+    assert await copy(stage) == [(1, 7), (2, 8)]
+
+
+async def test_a_failing_target_is_repaired_without_touching_the_other(stage):
+    def steps(card):
+        first = [mapped(id="id", card=card), stage.write("iceberg")]
+        return [
+            {"id": "each", "type": "branch", "paths": {"a": first, "b": [stage.write("delta")]}}
+        ]
+
+    await stage.deploy(steps("$number(card)"))
+    await stage.catch_up(failing=["pay"])
+    await stage.catch_up("DELETE FROM pay WHERE id = 1", failing=["pay"])
+    assert await copy(stage, "id") == [(2,)]
+    assert stage.tables["pay"].table.phase == "failing"
+    await stage.deploy(steps("card"))
+    await stage.catch_up()
+    assert await copy(stage, target="iceberg") == [(2, "b")]
+    assert stage.tables["pay@each/delta"].table.load == 1
+
+
+async def test_the_deletes_of_one_table_never_reach_the_write_of_another(stage):
+    await stage.source.run("CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (1)")
+    paths = {"pay": {"is": ["pay"], "steps": [stage.write("delta", table="payments")]}}
+    route = {"id": "pick", "type": "route", "by": "$trigger.table", "paths": paths}
+    await stage.deploy([route | {"default": [stage.write("iceberg")]}])
+    await stage.catch_up()
+    await stage.catch_up("DELETE FROM other", "DELETE FROM pay WHERE id = 2")
+    assert await copy(stage, "id", table="payments") == [(1,)]
+    assert await copy(stage, target="iceberg", table="other") == []
+    assert await stage.targets["iceberg"].tables() == ["other"]
+
+
+async def test_an_upsert_deletes_its_own_rows_and_keeps_all_others(stage):
+    await stage.targets["replica"].run(
+        "CREATE TABLE pay (id integer PRIMARY KEY, country text, card text, at integer)",
+        "INSERT INTO pay VALUES (9)",
+    )
+    await stage.deploy(
+        [stage.write("replica", type="sql.upsert", table="pay", match=["id"])], language=1
+    )
+    await stage.catch_up()
+    await stage.catch_up("DELETE FROM pay WHERE id = 1")
+    assert await copy(stage, "id", target="replica") == [(2,), (9,)]

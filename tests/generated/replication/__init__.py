@@ -1,0 +1,1 @@
+"""Generated histories of a replication, on real servers."""
