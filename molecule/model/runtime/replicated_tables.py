@@ -88,6 +88,14 @@ class TableState(_Record):
     """The time before which all changes are in the submitted executions."""
     last_change: list[int] = field(default_factory=list)
     """The position in the source's log of the last submitted change."""
+    passed_load: int = 0
+    """The last load after whose end a binary log was read to its end."""
+    load_gtids: str = ""
+    """The GTID set whose changes that load may have seen."""
+    created: str = ""
+    """The table's creation time on the current MySQL or MariaDB server."""
+    first_created: str = ""
+    """The creation time in `definition`, which after a failover is that of a former server."""
     unsuccessful: int = 0
     """The failed and cancelled executions that have been accounted for."""
     failures: int = 0

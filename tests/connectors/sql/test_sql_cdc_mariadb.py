@@ -4,7 +4,6 @@ import itertools
 import re
 from array import array
 from contextlib import suppress
-from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
 import aiomysql
@@ -21,17 +20,14 @@ from molecule.sdk.testing.triggers import (
     FakeCluster,
     FakeTriggerContext,
     TriggerCrashed,
-    TriggerIdle,
 )
 from tests.components.builders import performed
 from tests.connectors import mariadb_server
-from tests.connectors.consuming import a_trigger
+from tests.connectors.capturing import ORDERS, Capture, insert
 from tests.connectors.mariadb_server import IS_MYSQL, PASSWORD
-from tests.connectors.programs import Program
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
-ORDERS = "CREATE TABLE orders (id integer PRIMARY KEY, note longtext)"
 LONG_LABEL = "x" * 200
 VALUES = {
     "year": ("0", "1901", "2155"),
@@ -112,53 +108,6 @@ MARIADB_VALUES = {
     "varbinary(255) compressed": ("REPEAT('a', 255)", "''"),
     "text collate utf16_uca1400_ai_ci": ("'é'",),
 }
-
-
-def insert(first, last, note="NULL"):
-    return "INSERT INTO orders VALUES " + ",".join(f"({n}, {note})" for n in range(first, last + 1))
-
-
-@dataclass
-class Capture:
-    server: Program
-    client: object
-    cluster: FakeCluster = field(default_factory=FakeCluster)
-    clock_ms: int = 1_000_000
-
-    async def run(self, *statements):
-        return await mariadb_server.query(self.server.port, *statements)
-
-    async def poll(self, *statements, dies_at=-1, context=FakeTriggerContext, polls=1, **fields):
-        """Run the statements and then a new instance of the trigger, and return its documents."""
-        if statements:
-            await self.run(*statements)
-        before = len(self.cluster.values())
-        fields = {"connection": "db", "tables": ["*", "!other*"], "slot": "shop", **fields}
-        self.clock_ms += trigger_offsets.GAP_ALERT_MS
-        self.context = context(
-            self.cluster, self.client, rounds=polls, dies_at=dies_at, clock_ms=self.clock_ms
-        )
-        with suppress(TriggerIdle):
-            await a_trigger("sql.cdc", **fields).run(self.context)
-        return self.cluster.values()[before:]
-
-    async def error(self, *statements, **fields):
-        with pytest.raises(StepError) as raised:
-            await self.poll(*statements, **fields)
-        return raised.value.message
-
-    async def gaps(self, *statements):
-        await self.poll(*statements)
-        return "\n".join(self.context.gaps)
-
-    def ids(self):
-        return [value["key"]["id"] for value in self.cluster.values()]
-
-    async def connect_as(self, user):
-        await self.client.close()
-        url = f'"mariadb://{user}@127.0.0.1:{self.server.port}/shop"'
-        self.client = mariadb_server.a_sql(self.server, url=url)
-        await self.client.open()
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")
@@ -487,10 +436,18 @@ async def test_an_expired_or_replaced_log_is_a_gap(capture):
             return await capture.run("RESET BINARY LOGS AND GTIDS" if IS_MYSQL else "RESET MASTER")
 
     await capture.poll(insert(1, 1))
+    assert capture.context.warnings == []
     await capture.run("FLUSH BINARY LOGS")
     await poll_until(purge, what="the log to be purged", within_s=120, pause_s=0.05)
     assert "has expired" in await capture.error()
     assert "cannot be read" in capture.context.gaps[0]
+    on_rds = await capture.error(
+        "CREATE TABLE mysql.rds_configuration (name text, value text)",
+        "INSERT INTO mysql.rds_configuration VALUES ('binlog retention hours', NULL)",
+    )
+    await capture.run("DROP TABLE mysql.rds_configuration")
+    assert "rds_set_configuration" in on_rds
+    assert "as soon as possible" in capture.context.warnings[0]
 
     assert len(await capture.poll(slot="second")) == 1
     await poll_until(reset, what="the log to be reset", within_s=120, pause_s=0.05)

@@ -68,7 +68,8 @@ _POSTGRESQL: Final = """
         AND nspname !~ '^pg_' AND nspname <> 'information_schema'
 """
 _MYSQL_TABLES: Final = """
-    SELECT table_schema, table_name, table_type, create_time FROM information_schema.tables
+    SELECT table_schema, table_name, table_type, create_time, @@global.server_id
+    FROM information_schema.tables
     WHERE table_schema = DATABASE() AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')
 """
 _MYSQL_COLUMNS: Final = """
@@ -124,6 +125,9 @@ class SourceTable:
     oid: int = 0
     version: str = ""
     """Changes when the rows may have changed in a way that the log does not show."""
+    created: str = ""
+    """The start of `version` on MySQL and MariaDB, which is valid only on server `server_id`."""
+    server_id: int = 0
     capture_obstacle: str = ""
     """The reason why the log does not show all changes to the table."""
 
@@ -176,11 +180,12 @@ def _postgresql(connection: "Connection", includes: _Filter) -> list[SourceTable
 
 def _mysql(connection: "Connection", includes: _Filter) -> list[SourceTable]:
     tables = {}
-    for schema, name, kind, created in connection.exec_driver_sql(_MYSQL_TABLES):
+    for schema, name, kind, created, server_id in connection.exec_driver_sql(_MYSQL_TABLES):
         table = tables[name] = SourceTable(schema, name, "`" + name.replace("`", "``") + "`")
         if kind != "BASE TABLE":
             table.capture_obstacle = "it is system-versioned"
-        table.version = str(created)
+        table.version = table.created = str(created)
+        table.server_id = server_id
     for name, column, index, kind, declared in connection.exec_driver_sql(_MYSQL_COLUMNS):
         if name in tables:
             tables[name].columns[column] = mysql_type(kind, declared)

@@ -1,4 +1,4 @@
 """Change data capture from the binary log of MySQL and MariaDB.
 
-The package imports `mysql-replication`, so it is loaded only when a trigger needs it.
+Most modules import `mysql-replication`, so only `position` is loaded before a trigger needs them.
 """

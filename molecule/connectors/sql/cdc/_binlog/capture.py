@@ -1,15 +1,17 @@
 """Run `sql.cdc` on MySQL and MariaDB: choose the tables, check them and copy them."""
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from fnmatch import fnmatchcase
+from typing import Any
 
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.sql.cdc._binlog import catalog, server, snapshot
+from molecule.connectors.sql.cdc._binlog import catalog, history, server, snapshot
 from molecule.connectors.sql.cdc._binlog.catalog import Table
 from molecule.connectors.sql.cdc._binlog.changes import VERSIONED
-from molecule.connectors.sql.cdc._binlog.position import BinlogPosition
+from molecule.connectors.sql.cdc._binlog.position import BinlogPosition, split_gtids
 from molecule.connectors.sql.cdc._binlog.source import BinlogSource
 from molecule.connectors.sql.cdc.capture import Capture, CaptureSettings
+from molecule.connectors.sql.cdc.position import Position
 from molecule.connectors.sql.cdc.session import setup_error
 from molecule.connectors.sql.cdc.slot import START_AGAIN
 from molecule.connectors.sql.cdc.source_protocol import SourceSettings
@@ -39,17 +41,36 @@ class BinlogCapture(Capture):
         async with self._source.session() as session:
             tables = await self._find_tables(session, is_first_run=stored is None)
         if stored is None:
-            start = await self._source.start(self._context.now_ms())
+            start = await self._source.with_mark(await self._source.start(self._context.now_ms()))
             await self._commit(replace(start, snapshot_table="" if copies else None))
             async with self._source.session() as session:  # Starting may have taken a while.
                 tables = list(await catalog.list_tables(session, self._includes))
         else:
-            self._position = self._source.restore(stored)
+            await self._restore(stored)
         if (first := self._position.snapshot_table) is not None:
             for table in tables:
                 if copies and str(table) >= first:
                     await self._copy(table)
             await self._commit(snapshot.leave_table(self._position))
+
+    async def _restore(self, stored: dict[str, Any]) -> None:
+        source = self._source
+        position = self._position = source.restore(stored)
+        # Release 0.5.0 keeps the notes while it advances the position.
+        stamp, gtids = self._store.notes.get("gtids", (None, {}))
+        if stamp == _stamp(stored):
+            position = self._position = replace(position, **gtids)
+        if not await source.has_log_of(position):
+            await self._commit((await source.relocate(position, {})).position)
+        elif position.mark is None:
+            async with source.session() as session:
+                self._position = replace(position, seen=str(await history.executed(session)))
+
+    def _encode(self, position: Position) -> dict[str, Any]:
+        """Keep the GTIDs in the notes, because earlier releases reject unknown fields."""
+        stored, gtids = split_gtids(asdict(position))
+        self._store.notes["gtids"] = [_stamp(stored), gtids]
+        return stored
 
     async def _find_tables(self, session: server.Session, *, is_first_run: bool) -> list[Table]:
         ((database,),) = await session.fetch("SELECT DATABASE()")
@@ -98,3 +119,7 @@ class BinlogCapture(Capture):
         )
         self._store.notes["gap"] = [message, self._context.now_ms()]
         self._context.report_gap(message)
+
+
+def _stamp(stored: dict[str, Any]) -> list[Any]:
+    return [stored[name] for name in ("origin", "lsn", "batches", "planned_end", "planned_key")]

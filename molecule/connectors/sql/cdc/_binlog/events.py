@@ -1,8 +1,11 @@
 """Parse binary log events with `mysql-replication`, and correct what it misreads."""
 
+import struct
+import uuid
 import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple
 
@@ -12,9 +15,15 @@ from pymysqlreplication import json_binary, row_event
 from pymysqlreplication.constants import BINLOG, FIELD_TYPE
 from pymysqlreplication.packet import BinLogPacketWrapper
 
+from molecule.connectors.sql.cdc._binlog.gtids import Gtid
+
 TRANSACTION_PAYLOAD: Final = 40
 HEARTBEAT_V2: Final = 41
 TAGGED_GTID: Final = 42
+GTIDS: Final = frozenset(
+    {BINLOG.GTID_LOG_EVENT, BINLOG.ANONYMOUS_GTID_LOG_EVENT, TAGGED_GTID, BINLOG.MARIADB_GTID_EVENT}
+)
+"""The events that start a transaction."""
 OPERATIONS: Final = {
     BINLOG.WRITE_ROWS_EVENT_V1: "insert",
     BINLOG.WRITE_ROWS_EVENT_V2: "insert",
@@ -230,6 +239,32 @@ def is_one_phase(prepare: Event) -> bool:
 def mariadb_flags(gtid: Event) -> int:
     """Return the flags of the event that starts a MariaDB transaction."""
     return int(_parse(library.MariadbGtidEvent, gtid).flags)
+
+
+def gtid_of(event: Event) -> Gtid | None:
+    """Return the ID in the event that starts a transaction, unless that is anonymous."""
+    body = event.body
+    if event.kind == BINLOG.MARIADB_GTID_EVENT:
+        number, domain = struct.unpack_from("<QI", body)
+        return Gtid(str(domain), number, str(event.server_id))
+    if event.kind == BINLOG.GTID_LOG_EVENT:
+        source, number = struct.unpack_from("<x16sQ", body)
+        return Gtid(str(uuid.UUID(bytes=source)), number)
+    return _tagged_gtid(iter(body)) if event.kind == TAGGED_GTID else None
+
+
+def _tagged_gtid(data: Iterator[int]) -> Gtid:
+    """Read MySQL's newer format, which the library lacks. Each field follows its own number."""
+
+    def integers(count: int) -> Iterator[int]:
+        for first in islice(data, count):
+            size = (first ^ (first + 1)).bit_length()  # The low 1 bits count the further bytes.
+            yield int.from_bytes([first, *islice(data, size - 1)], "little") >> min(size, 8)
+
+    source = list(integers(22))[6:]  # The message's header and the flags come first.
+    _, signed_number, _, length = integers(4)
+    tag = bytes(islice(data, length)).decode()
+    return Gtid(f"{uuid.UUID(bytes=bytes(source))}:{tag}", signed_number >> 1)
 
 
 def commit_time_ms(gtid: Event) -> int:

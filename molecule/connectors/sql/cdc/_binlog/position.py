@@ -1,14 +1,16 @@
 """Positions in the binary log."""
 
 from dataclasses import dataclass, field
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypedDict
 
 from molecule.connectors.sql.cdc.position import Position, parse_lsn
 from molecule.connectors.sql.cdc.session import setup_error
 from molecule.connectors.sql.cdc.slot import START_AGAIN
 from molecule.model.errors import StepError
 
+FIRST_OFFSET: Final = 4
 OFFSET_MAX: Final = 0xFFFFFFFF
+_GTID_FIELDS: Final = ("mark", "planned_mark", "seen", "skipped", "skipped_until_lsn")
 
 
 class Location(NamedTuple):
@@ -36,6 +38,17 @@ Unlike a count of changes, an address does not depend on which tables are captur
 """
 
 
+class Mark(TypedDict):
+    """An address in terms that are valid on every server of a replication topology."""
+
+    executed: str
+    """The GTID set of the whole transactions before the address."""
+    current: str
+    """The GTID of the transaction that the address divides, if any."""
+    counts: dict[str, int]
+    """The number of that transaction's changes before the address, by table."""
+
+
 @dataclass(frozen=True, slots=True)
 class BinlogPosition(Position):
     """Everything before the address (`lsn`, `event`, `row`) has been submitted."""
@@ -54,6 +67,15 @@ class BinlogPosition(Position):
     """The table being copied. Tables are copied in order of name. None after the snapshot."""
     snapshot_key: list[str] | None = None
     """The definitions of the key columns that `snapshot_after` and `planned_key` refer to."""
+    mark: Mark | None = None
+    """The equivalent of `address`, if the server has GTIDs."""
+    planned_mark: Mark | None = None
+    """The equivalent of `planned_end`."""
+    seen: str = ""
+    """The GTID set whose changes the snapshot may have shown."""
+    skipped: str = ""
+    """The GTID set that was submitted from a former server, which ordered its log differently."""
+    skipped_until_lsn: int = 0
 
     @property
     def location(self) -> Location:
@@ -66,11 +88,26 @@ class BinlogPosition(Position):
         return self.lsn, self.event, self.row
 
 
-def expired_error(file: str) -> StepError:
+def split_gtids(stored: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Split a position into the fields that release 0.5.0 accepts, and those about GTIDs."""
+    known = {name: value for name, value in stored.items() if name not in _GTID_FIELDS}
+    return known, {name: stored[name] for name in _GTID_FIELDS if stored.get(name)}
+
+
+def failover_error(reason: str) -> StepError:
+    """Return the error for a new server on which the capture cannot continue."""
+    return setup_error(
+        f"the server was replaced, and the new one cannot continue the capture, because {reason}; "
+        f"{START_AGAIN}",
+        "log_lost",
+    )
+
+
+def expired_error(file: str, fix: str) -> StepError:
     """Return the error for a log file that the server has deleted."""
     return setup_error(
         f"the binary log file {file} has expired or was purged, so changes may be missing; "
-        f"{START_AGAIN}, and raise binlog_expire_logs_seconds to prevent this",
+        f"{START_AGAIN}, and {fix} to prevent this",
         "log_lost",
     )
 

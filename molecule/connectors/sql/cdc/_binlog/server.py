@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import aiomysql
 
+from molecule.connectors.sql.cdc._binlog import retention
 from molecule.connectors.sql.cdc._binlog.position import (
     OFFSET_MAX,
     Address,
@@ -186,14 +187,32 @@ async def writers(session: Session) -> set[str]:
     return {str(row[0]) for row in await session.fetch_with("PROCESS ON *.*", _WRITERS)}
 
 
+async def server_id(session: Session) -> int:
+    """Return the number that tells the server from its primary and its replicas."""
+    return int((await session.fetch("SELECT @@global.server_id"))[0][0])
+
+
+async def file_ends(session: Session) -> list[Location]:
+    """Return the end of each file of the log, oldest first."""
+    files = await session.fetch_with("REPLICATION CLIENT ON *.*", "SHOW BINARY LOGS")
+    return [Location(file, min(size, OFFSET_MAX)) for file, size, *_ in files]
+
+
+async def read_retention(session: Session) -> retention.Retention:
+    """Return whether the server keeps its log long enough, and how to change that."""
+    statement = f"SHOW GLOBAL VARIABLES WHERE Variable_name IN {retention.VARIABLES}"
+    variables = dict(await session.fetch(statement))
+    return retention.judge(variables, await session.try_fetch(retention.RDS_QUERY))
+
+
 async def check_retained(session: Session, start: Location, *read: Address) -> None:
     """Raise `StepError` unless the log still has `start`, and the addresses read after it."""
-    files = await session.fetch_with("REPLICATION CLIENT ON *.*", "SHOW BINARY LOGS")
-    ends = [Location(file, min(size, OFFSET_MAX)) for file, size, *_ in files]
+    ends = await file_ends(session)
     if all(end.file != start.file for end in ends):
         is_same_log = ends[0].file.rpartition(".")[0] == start.file.rpartition(".")[0]
-        is_expired = is_same_log and ends[0].lsn > start.lsn
-        raise expired_error(start.file) if is_expired else replaced_error(start)
+        if is_same_log and ends[0].lsn > start.lsn:
+            raise expired_error(start.file, (await read_retention(session)).fix)
+        raise replaced_error(start)
     for address in ((start.lsn, 0, 0), *read):
         if not any((end.lsn - end.offset, 0, 0) < address <= (end.lsn, 0, 0) for end in ends):
             raise replaced_error(start)

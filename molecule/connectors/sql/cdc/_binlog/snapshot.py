@@ -9,7 +9,7 @@ from typing import Final
 import aiomysql
 
 from molecule.connectors.sql.cdc import event_types
-from molecule.connectors.sql.cdc._binlog import catalog
+from molecule.connectors.sql.cdc._binlog import catalog, history
 from molecule.connectors.sql.cdc._binlog.catalog import Table
 from molecule.connectors.sql.cdc._binlog.changes import document
 from molecule.connectors.sql.cdc._binlog.position import BinlogPosition
@@ -72,6 +72,7 @@ async def read_chunk(
         await cursor.close()
     if last_key is None:
         return None
+    position = replace(position, seen=str(await history.executed(session)))
     after = replace(
         position, snapshot_after=last_key, planned_key=None, batches=position.batches + 1
     )

@@ -71,6 +71,14 @@ def effects(text: str, database: str) -> _Effects:
             yield Effect.MENTIONED, parser.table()
 
 
+def altered_table(text: str, database: str) -> tuple[str, str] | None:
+    """Return the database and name of the table, if the statement is an ALTER TABLE."""
+    parser = _Parser(text, database)
+    if parser.take("SET", "STATEMENT"):
+        parser.skip_past("FOR")
+    return _altered_table(parser)
+
+
 class _Parser:
     def __init__(self, text: str, database: str) -> None:
         self._tokens = [each[1] for each in islice(_TOKEN.finditer(text), _TOKENS_MAX) if each[1]]
@@ -130,14 +138,19 @@ def _create(parser: _Parser) -> _Effects:
         yield from _drop(parser)
 
 
-def _alter(parser: _Parser) -> _Effects:
-    moves_rows = _MOVES_ROWS.search(parser.rest())
+def _altered_table(parser: _Parser) -> tuple[str, str] | None:
     for word in ("ALTER", "ONLINE", "IGNORE"):
         parser.take(word)
     if not parser.take("TABLE"):
-        return
+        return None
     parser.take("IF", "EXISTS")
-    table = parser.table()
+    return parser.table()
+
+
+def _alter(parser: _Parser) -> _Effects:
+    moves_rows = _MOVES_ROWS.search(parser.rest())
+    if (table := _altered_table(parser)) is None:
+        return
     if moves_rows:
         yield Effect.ROWS_MOVED, table
     while parser.peek():

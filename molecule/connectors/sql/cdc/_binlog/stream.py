@@ -6,7 +6,8 @@ used, because it skips compressed events and reconnects in the middle of a trans
 
 import asyncio
 import secrets
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager
 from types import SimpleNamespace
 from typing import Any, Final
 
@@ -17,10 +18,11 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from molecule.connectors.sql.cdc._binlog import events, server
 from molecule.connectors.sql.cdc._binlog.events import Event
-from molecule.connectors.sql.cdc._binlog.position import Location, replaced_error
+from molecule.connectors.sql.cdc._binlog.position import FIRST_OFFSET, Location, replaced_error
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import transient_error
 from molecule.connectors.sql.dialects.mysql import errors
+from molecule.model.errors import StepError
 
 _HEARTBEAT_S: Final = 2
 """Heartbeats make the server notice a closed connection."""
@@ -32,7 +34,6 @@ _SETTINGS: Final = f"""
         @source_heartbeat_period = {_HEARTBEAT_S * 10**9}
 """
 _HEARTBEATS: Final = (BINLOG.HEARTBEAT_LOG_EVENT, events.HEARTBEAT_V2)
-_FIRST_OFFSET: Final = 4
 _ARTIFICIAL: Final = 0x20
 _FAILURES: Final = (aiomysql.MySQLError, OSError)
 
@@ -50,12 +51,17 @@ class Stream:
         self.file = ""
         self.origin = ""
 
-    async def open(self, start: Location) -> None:
+    async def open(self, start: Location, server_id: int | None) -> None:
         """Request the log. Raises `StepError` if the file is not the one that `start` means."""
         self.file = start.file
         try:
             async with asyncio.timeout(self._timeout_s):
                 self._connection = await self._client.connect_for_replication()
+                session = server.Session(self._connection, self._timeout_s)
+                if await server.server_id(session) != server_id:
+                    # Failing within a session discards a pooled connection to the former server.
+                    async with server.open_session(self._client, self._timeout_s):
+                        raise other_server_error()
                 await self._connection.query(_SETTINGS)
                 await greenlet_spawn(_request_log, self._connection, start)
                 while not self.origin:
@@ -107,7 +113,7 @@ class Stream:
             self._has_checksums = events.announces_checksums(data)
             self.origin, self._offset = f"{event.server_id}@{event.time_s}", 0
             # MariaDB cannot resume an encrypted file directly after this event.
-            end = min(end, _FIRST_OFFSET)
+            end = min(end, FIRST_OFFSET)
         elif self._has_checksums and not events.is_intact(data):
             message = f"the event before {self.file}:{end} is damaged: its checksum is wrong"
             raise transient_error(message, "unreachable", sent=False)
@@ -120,6 +126,15 @@ class Stream:
             self.file = events.next_file(event)
             return None
         return event if end == event.end else event._replace(end=end)
+
+
+Streams = Callable[[Location], AbstractAsyncContextManager[Stream]]
+
+
+def other_server_error() -> StepError:
+    """Return the error that ends a run, so that the next one looks for its position."""
+    message = "another database server has taken over the address; the trigger reconnects"
+    return transient_error(message, "unreachable", sent=False)
 
 
 def _request_log(connection: Any, start: Location) -> None:

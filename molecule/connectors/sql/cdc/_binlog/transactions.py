@@ -1,7 +1,7 @@
 """Follow the transactions of the binary log, and pass on the changes of committed ones."""
 
-from collections.abc import AsyncGenerator, Callable
-from contextlib import AbstractAsyncContextManager, aclosing
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Final
@@ -12,15 +12,12 @@ from molecule.connectors.sql.cdc._binlog import events
 from molecule.connectors.sql.cdc._binlog.catalog import Table
 from molecule.connectors.sql.cdc._binlog.changes import ChangeReader
 from molecule.connectors.sql.cdc._binlog.events import Event
-from molecule.connectors.sql.cdc._binlog.position import Address, BinlogPosition, Location
+from molecule.connectors.sql.cdc._binlog.gtids import Gtid, GtidSet
+from molecule.connectors.sql.cdc._binlog.position import Address, BinlogPosition, Location, Mark
 from molecule.connectors.sql.cdc._binlog.rows import Row
-from molecule.connectors.sql.cdc._binlog.stream import Stream
+from molecule.connectors.sql.cdc._binlog.stream import Stream, Streams
 from molecule.model.field_types import NO_TYPES, FieldTypes
 
-_GTIDS: Final = frozenset(
-    {BINLOG.GTID_LOG_EVENT, BINLOG.ANONYMOUS_GTID_LOG_EVENT, events.TAGGED_GTID,
-     BINLOG.MARIADB_GTID_EVENT}
-)  # fmt: skip
 _STATEMENTS: Final = frozenset({BINLOG.QUERY_EVENT, BINLOG.EXECUTE_LOAD_QUERY_EVENT})
 _CONTENT: Final = _STATEMENTS | {BINLOG.TABLE_MAP_EVENT, *events.OPERATIONS}
 _GROUP_REPLICATION: Final = (36, 37)
@@ -66,7 +63,7 @@ class TransactionReader:
         self,
         position: BinlogPosition,
         changes: ChangeReader,
-        streams: Callable[[Location], AbstractAsyncContextManager[Stream]],
+        streams: Streams,
     ) -> None:
         self._changes = changes
         self._streams = streams
@@ -79,6 +76,19 @@ class TransactionReader:
         """The end of the last complete transaction."""
         self.lsn = position.lsn
         self.current_at_ms = position.current_at_ms
+        self.executed = GtidSet(position.mark["executed"]) if position.mark else None
+        """The transactions before `location`, if they are known."""
+        self.gtid: Gtid | None = None
+        """The transaction that is being read."""
+        self._skipped = GtidSet(position.skipped)
+        self._skipped_until_lsn = position.skipped_until_lsn
+
+    def mark_at(self, counts: dict[str, int]) -> Mark | None:
+        """Return the mark after some changes of the current transaction."""
+        if self.executed is None:
+            return None
+        current = str(self.gtid) if counts else ""
+        return Mark(executed=str(self.executed), current=current, counts=dict(counts))
 
     def position_at(self, previous: BinlogPosition, address: Address) -> BinlogPosition:
         """Move a position to an address in the current transaction."""
@@ -92,6 +102,7 @@ class TransactionReader:
             origin=self.location.origin,
             prepared=self._prepared,
             dropped=self._dropped,
+            skipped=previous.skipped if lsn < self._skipped_until_lsn else "",
             current_at_ms=self.current_at_ms,
         )
 
@@ -104,6 +115,8 @@ class TransactionReader:
         """Yield the changes of the transactions that start before an LSN."""
         async with aclosing(self._committed(stream, until_lsn)) as committed:
             async for transaction, event in committed:
+                if self.lsn < self._skipped_until_lsn and self.gtid in self._skipped:
+                    continue
                 if event.kind == BINLOG.TABLE_MAP_EVENT:
                     transaction.table_maps[events.table_id(event)] = event
                     continue
@@ -145,8 +158,12 @@ class TransactionReader:
     ) -> AsyncGenerator[tuple[_Transaction, Event]]:
         while self.lsn < until_lsn:
             event = await stream.next()
-            if event.kind in _GTIDS:
+            if event.kind in events.GTIDS:
                 transaction, is_last = _begin(event), False
+                self.gtid = events.gtid_of(event)
+                # After 4 GB, transactions share a location, so that a mark cannot divide them.
+                if self.gtid is None or not event.end:
+                    self.executed = None
                 while not is_last:
                     event = await stream.next()
                     text = events.statement(event)[1] if event.kind in _STATEMENTS else ""
@@ -158,6 +175,8 @@ class TransactionReader:
                             async for each in decided:
                                 yield transaction, each
                 self.current_at_ms = max(self.current_at_ms, transaction.committed_at_ms)
+                if self.executed is not None and self.gtid is not None:
+                    self.executed.add(self.gtid)
             else:
                 self._check_ignorable(event)
             if event.end:

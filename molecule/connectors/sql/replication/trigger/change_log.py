@@ -9,8 +9,9 @@ from dataclasses import asdict
 from typing import Any, Final, NamedTuple
 
 from molecule.component.triggering import TriggerContext
+from molecule.connectors.sql.cdc._binlog.position import split_gtids
 from molecule.connectors.sql.cdc.position import parse_lsn
-from molecule.connectors.sql.cdc.sources import SourceSettings, change_source
+from molecule.connectors.sql.cdc.sources import ChangeSource, SourceSettings, change_source
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable
@@ -71,7 +72,8 @@ class ChangeLog:
         if self.publication is not None:
             await self.publication.drop_slot()
             await self.publication.create()
-        return {"source": asdict(await self._source.start(now_ms)), "lsn": 0, "counts": {}}
+        position, _ = split_gtids(asdict(await self._source.start(now_ms)))
+        return {"source": position, "lsn": 0, "counts": {}}
 
     async def open(self, stored: dict[str, Any]) -> None:
         """Prepare to read after a stored position."""
@@ -98,6 +100,11 @@ class ChangeLog:
                 stored = {"source": asdict(batch.after), "lsn": lsn, "counts": dict(counts)}
                 self.checkpoint = Checkpoint(self.checkpoint.batches + 1, stored)
                 self.current_at_ms = batch.after.current_at_ms
+
+    @property
+    def source(self) -> ChangeSource:
+        """The reader of the database's log."""
+        return self._source
 
     @property
     def is_caught_up(self) -> bool:

@@ -10,7 +10,7 @@ after the states of all tables.
 import math
 import uuid
 from collections import Counter
-from contextlib import aclosing
+from contextlib import aclosing, nullcontext
 from dataclasses import replace
 from itertools import chain
 from typing import Final
@@ -19,6 +19,7 @@ from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc.sources import is_position_lost
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replication.trigger.change_log import ChangeLog
+from molecule.connectors.sql.replication.trigger.failover import Failover
 from molecule.connectors.sql.replication.trigger.plans import Plan
 from molecule.connectors.sql.replication.trigger.settings import Method, Settings
 from molecule.connectors.sql.replication.trigger.stored_group import StoredGroup
@@ -49,6 +50,9 @@ class Replicator:
         self._tables = TableSet(settings, context, client)
         is_captured = settings.method is Method.CDC
         self._log = ChangeLog(client, settings, context, self._on_gap) if is_captured else None
+        self._failover: Failover | None = None
+        if self._log is not None and self._log.publication is None:
+            self._failover = Failover(self._log, self._tables, context.report_warning)
         self._refreshed_at_ms = self._log_due_ms = 0
 
     async def run(self) -> None:
@@ -96,14 +100,21 @@ class Replicator:
             await self._store(replace(self._stored, log=uuid.uuid4().hex))
             position = await log.start(self._context.now_ms())
             await self._store(replace(self._stored, position=position))
-        await log.open(self._stored.position)
+        position = self._stored.position
+        if self._failover is not None:
+            position = await self._failover.relocate(position)
+            if position != self._stored.position:
+                await self._store(replace(self._stored, position=position))
+            position = self._failover.resume(position)
+        await log.open(position)
 
     async def _poll(self) -> None:
         now_ms = self._context.now_ms()
         for table in self._tables:
             await table.observe()
         if self._log is not None and now_ms >= self._log_due_ms:
-            await self._capture(self._log, now_ms)
+            with self._failover.reading() if self._failover else nullcontext():
+                await self._capture(self._log, now_ms)
         age_ms = now_ms - self._refreshed_at_ms
         if age_ms >= min(self._settings.every_ms, _IDLE_POLL_MS):
             await self._refresh()
@@ -224,7 +235,8 @@ class Replicator:
         if log is not None:
             waiting = (table.checkpoint for table in tables if table.checkpoint)
             oldest = min(waiting, key=lambda one: one.batches, default=log.checkpoint)
-            stored = replace(stored, position=oldest.stored)
+            position = self._failover.encode(oldest.stored) if self._failover else oldest.stored
+            stored = replace(stored, position=position)
         await self._store(stored)
         if log is not None:
             log.confirm(stored.position)

@@ -1,6 +1,6 @@
 """Keep the replicated tables and their plans in line with the source's catalog."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from molecule.component.triggering import TriggerContext
@@ -32,6 +32,8 @@ class TableSet:
         """The copies that take changes from the log, by the qualified name of their table."""
         self.matched_patterns: list[str] = []
         self._unmatched: list[str] = []
+        self.on_catalog: Callable[[Table, SourceTable], None] = lambda _table, _source: None
+        """May adjust a table's definition before its plan is chosen."""
         self._all_names: set[str] = set()
         """The names of the source's tables, including those that are not selected."""
 
@@ -140,6 +142,7 @@ class TableSet:
             if reason := self._selection.skip_reason(source, table.state, self._all_names):
                 table.stop(Phase.HELD, reason)
             else:
+                self.on_catalog(table, source)
                 await self._classify(table, source, known or None, protected)
                 selected[name] = source
         return selected
