@@ -199,6 +199,7 @@ class Sql:
         self.type_table = TypeTable(
             takes_partial_rows=True,
             converts_values=True,
+            has_zero_dates=isinstance(self.dialect, Sqlite),
             has_unbounded_decimals=not isinstance(self.dialect, Mysql),
         )
         self.slots = SlotPool(settings.integer("pool"))

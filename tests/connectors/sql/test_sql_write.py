@@ -12,6 +12,7 @@ from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.model.errors import StepError
+from molecule.sdk import testing
 from tests.connectors.sql.test_sql_batches import database, rows, target  # noqa: F401
 from tests.fakes.loads import SECRETS, Load
 
@@ -80,6 +81,18 @@ def put(values, **event):
 
 def delete(**key):
     return {"op": "delete", "old": key}
+
+
+async def test_values_are_converted_only_if_the_database_cannot_hold_them(db):
+    fields = "zero_dates: set_null, unbounded_decimals: round, columns: {s: text}"
+    db.step = testing.make_step(f"{{type: sql.write, connection: db, {fields}}}").component
+    columns = {"id": "integer", "d": "date", "s": "date", "n": "numeric"}
+    values = {"d": "0000-00-00", "s": "0000-00-00", "n": "0." + "6" * 40}
+    assert await db.reload([{"id": 1, **values}], columns) == {}
+    assert await db.merge([put({"id": 2, **values})], columns) == {}
+    day = values["d"] if db.kind == "sqlite" else None
+    number = "0." + "6" * 29 + "7" if db.kind == "mysql" else values["n"]
+    assert [(d, s, str(n)) for _, d, s, n in await db.stored()] == [(day, values["s"], number)] * 2
 
 
 async def test_changes_follow_a_load(db):

@@ -21,6 +21,7 @@ VALUES = [
     *("", "-", ".", "1.", ".5", "-.5", "1.2.3", "1-", "--1", "007", "0x10", "1e2", "1_0", " 1"),
     *("0.001", "1.500", "999.99", "1000", "-0", "9" * 20, "9" * 36, "9" * 39, str(2**128), "NaN"),
     *("0." + "0" * 30 + "1", "0.00000", ExactNumber("1e999999"), "\ud800", {"a": 1}, [1], UUID),
+    *(f"-{'9' * before}.{'9' * after}" for before, after in ((20, 18), (21, 17), (19, 19))),
     *("2026-02-30", "0000-01-01", "0000-00-00", "10000-01-01", "2026-01-02", "20260102"),
     *("2026-01-02T03", "2026-01-02 03:04", "2026-01-02T24:00:00", "2026-01-02T23:59:60"),
     *("0001-01-01T00:00:00+01:00", "9999-12-31T23:59:59-01", "2026-01-02T03:04:05.5Z", NANOSECONDS),
@@ -111,3 +112,11 @@ async def test_random_changes_give_the_table_of_their_source(monkeypatch, group_
                 events.append(change("update", row, unchanged=[omitted]))
         assert await table.refused(events, changes=True) == {}
         assert await table.rows() == [source[key] for key in sorted(source)]
+
+
+async def test_a_large_merge_keeps_the_changes_of_a_composite_key_together(monkeypatch):
+    monkeypatch.setattr(_merging, "_GROUP_BYTES", 400)
+    table, keys = Table("memory", Memory()), [{"id": n, "k": str(n % 3)} for n in range(-9, 9)]
+    await table.write([key | {"kept": key["id"], "v": 0} for key in keys])
+    await table.write([key | {"v": v} for v in (1, 2) for key in keys], key=["k", "id"])
+    assert await table.rows() == [key | {"kept": key["id"], "v": 2} for key in keys]

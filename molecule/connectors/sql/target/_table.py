@@ -97,7 +97,7 @@ class SqlTable:
         # An own column keeps the field with which it was created, so that a repeat has equal rows.
         stated = declared if own is None else "" if isinstance(own.name, Guess) else own.name
         is_integer = field_types.parse(stated).family is field_types.Family.INTEGER
-        field = _verbatim.field(name, declared, is_integer=is_integer)
+        field = _verbatim.field(name, declared, self._client.type_table, is_integer=is_integer)
         if name in self._structure.generated:
             return field.with_metadata({**field.metadata, GENERATED: b""})
         return field

@@ -16,7 +16,8 @@ from molecule.connectors.support.warehouses.target import (
     omitted_flag,
 )
 from molecule.model.encoding.arrow_arrays import Array, pa, pc
-from molecule.model.encoding.columns import Column
+from molecule.model.encoding.arrow_columns import ArrowColumn, array_of
+from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.row_batches import Rows
 
 _NO_COLUMN: Final = "the table has no such column; add it, rename the field or set `new_columns`"
@@ -107,6 +108,8 @@ class BatchConverter:
         """Return the array, the reasons for refused values, and the altered positions."""
         source, stated = self._table.source, self._survey.settings.columns.get(name, "")
         declared = source.columns.get(name, stated) if source else stated
+        if values.kind is Kind.TEXT and (strings := array_of(values)) is not None:
+            values = ArrowColumn(strings, Kind.TEXT, values.declared)
         conversions = self._survey.conversions(self._table, field.name)
         if altered := conversions.replacements(values, declared, value_type(field, declared)):
             cells = [altered.get(at, value) for at, value in enumerate(values.values)]

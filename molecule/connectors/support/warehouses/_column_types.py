@@ -149,7 +149,7 @@ class TypeChoice:
             if is_unbounded and not self.types.has_unbounded_decimals:
                 is_text = self.conversions.unbounded_decimals == "text"
                 declared = "text" if is_text else _verbatim.WIDEST_DECIMAL
-            return _verbatim.field(name, declared, is_integer=family is Family.INTEGER)
+            return _verbatim.field(name, declared, self.types, is_integer=family is Family.INTEGER)
         if family is Family.UNKNOWN:
             if not self._families and not any(self.declared):
                 return None

@@ -14,6 +14,7 @@ from molecule.model.encoding.arrow_arrays import Array, integers, pa, pc
 CLAIM: Final = "_molecule_claim"
 """A number for each change that omits values which an earlier row must supply, or else null."""
 _GROUP_BYTES: Final = 32 * 1024 * 1024
+_GOLDEN_RATIO: Final = pa.scalar(0x9E3779B97F4A7C15, pa.uint64())
 _TRUE: Final = pa.array([True])
 _FALSE: Final = pa.scalar(value=False)
 
@@ -47,8 +48,17 @@ class Merger:
     def _keys(self, batch: Any) -> list[Array]:
         return [_comparable(batch[name]) for name in self._key]
 
-    def _key_tuples(self, batch: Any) -> Iterator[tuple[Any, ...]]:
-        return zip(*(one.to_pylist() for one in self._keys(batch)), strict=True)
+    def _partition_numbers(self, batch: Any, count: int) -> Array:
+        """Spread the keys evenly over the numbers below `count`, by Fibonacci hashing."""
+        hashes = pa.repeat(_unsigned(0), len(batch))
+        for column in self._keys(batch):
+            is_integer = pa.types.is_integer(column.type)
+            numbers = column if is_integer else integers(list(map(hash, column.to_pylist())))
+            hashes = pc.multiply(
+                pc.add(hashes, numbers.cast(pa.uint64(), safe=False)), _GOLDEN_RATIO
+            )
+        half = _unsigned(32)
+        return pc.shift_right(pc.multiply(pc.shift_right(hashes, half), _unsigned(count)), half)
 
     def _groups(self, changes: Staged, check: Callable[[], None]) -> Iterator[Any]:
         """Yield batches, each of which has all changes of its keys in their order."""
@@ -59,11 +69,9 @@ class Merger:
         partitions = [Staged(changes.spill) for _ in range(count)]
         for group in changes.groups(_GROUP_BYTES):
             check()
-            indexes: list[list[int]] = [[] for _ in partitions]
-            for index, key in enumerate(self._key_tuples(group)):
-                indexes[hash(key) % count].append(index)
-            for partition, own in zip(partitions, indexes, strict=True):
-                partition.add(group.take(integers(own)))
+            numbers = self._partition_numbers(group, count)
+            for number, partition in enumerate(partitions):
+                partition.add(group.filter(pc.equal(numbers, _unsigned(number))))
                 partition.flush()
         yield from (pa.concat_batches(list(one)) for one in partitions if one.count)
 
@@ -123,6 +131,10 @@ class Merger:
             both = pa.concat_arrays([columns[name], stored[name]])
             columns[name] = both.take(pc.if_else(gaps[name], matches, own))
         return matches.is_valid()
+
+
+def _unsigned(number: int) -> Any:
+    return pa.scalar(number, pa.uint64())
 
 
 def _positions(rows: Sequence[Array], keys: Sequence[Array]) -> Array:

@@ -93,7 +93,10 @@ def _casts_exactly(strings: Array, field: Any, types: TypeTable) -> bool:
         return bool(pc.all(pc.match_substring_regex(strings, r"^-?\d+(\.\d+)?$")).as_py())
     # Arrow also reads hexadecimal numbers, and does not notice when a decimal overflows.
     is_plain = not characters(strings).translate(None, b"0123456789.-")
-    return is_plain and _longest(strings) + scale <= _DECIMAL_DIGITS
+    if not is_plain or _longest(strings) + scale <= _DECIMAL_DIGITS:
+        return is_plain
+    fitting = rf"^-?\d{{0,{max(_DECIMAL_DIGITS - scale, 0)}}}(\.\d{{0,{scale}}})?$"
+    return not pc.match_substring_regex(strings, fitting).false_count
 
 
 def _longest(strings: Array) -> int:

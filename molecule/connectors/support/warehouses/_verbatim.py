@@ -9,7 +9,7 @@ import base64
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.connectors.support.warehouses.target import HAS_DEFAULT, SQL_TYPE, VERBATIM
+from molecule.connectors.support.warehouses.target import HAS_DEFAULT, SQL_TYPE, VERBATIM, TypeTable
 from molecule.model import field_types
 from molecule.model.encoding import payload
 from molecule.model.encoding.arrow_arrays import Array, characters, joined, pa, pc, text
@@ -19,6 +19,7 @@ from molecule.model.field_types import Family
 
 WIDEST_DECIMAL: Final = "numeric(65,30)"
 """The type for a plain `numeric` in a database that has none."""
+_HOLDS_ZERO_DATES: Final = b"molecule.zero_dates"
 _MARK: Final = "\0"
 _PLAIN, _JSON, _JSON_NULL, _BYTES = "\0v", "\0j", "\0n", "\0b"
 _TYPES: Final = {
@@ -33,9 +34,11 @@ _TYPES: Final = {
 _TAG_LENGTH: Final = len(_PLAIN)
 
 
-def field(name: str, declared: str, *, is_integer: bool) -> Any:
+def field(name: str, declared: str, types: TypeTable, *, is_integer: bool) -> Any:
     """Return the field for a column of an SQL type, which is empty if the values decide."""
     metadata = {VERBATIM: b"", HAS_DEFAULT: b"", SQL_TYPE: declared.encode()}
+    if types.has_zero_dates:
+        metadata[_HOLDS_ZERO_DATES] = b""
     return pa.field(name, pa.int64() if is_integer else pa.string(), metadata=metadata)
 
 
@@ -51,9 +54,13 @@ def value_type(column: Any, declared: str) -> Any:
     stated = column.metadata[SQL_TYPE].decode()
     if stated == WIDEST_DECIMAL:
         return pa.decimal256(*field_types.parse(stated)[1:])
-    families = {field_types.parse(one).family for one in (stated, declared)}
-    has_dates = families & {Family.DATE, Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE}
-    return pa.timestamp("us") if has_dates else column.type
+    family = field_types.parse(stated).family or field_types.parse(declared).family
+    has_dates = family in (Family.DATE, Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE)
+    return (
+        pa.timestamp("us")
+        if has_dates and _HOLDS_ZERO_DATES not in column.metadata
+        else column.type
+    )
 
 
 def without_booleans(column: Column) -> Column:

@@ -13,7 +13,7 @@ from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support.warehouses.target import match_column
 from molecule.model import field_types
-from molecule.model.encoding.columns import Column
+from molecule.model.encoding.columns import Column, Kind
 from molecule.model.field_types import Family
 
 ROUNDED_SCALE_MIN: Final = 9
@@ -81,7 +81,7 @@ class Conversions:
             return {at: None for at, one in values if type(one) is str and ZERO_DATE.fullmatch(one)}
         own_types = set(column.mixed or [column.declared])
         rounded_types = {one for one in own_types if self.rounds(one or declared, type_)}
-        if not rounded_types or not re.search(rb"\.\d{%d}|[eE]" % type_.scale, column.characters):
+        if not rounded_types or not _may_exceed(column, type_.scale):
             return {}
         unit = decimal.Decimal((0, (1,), -type_.scale))
         typed = enumerate(zip(column.values, column.value_types(), strict=True))
@@ -98,6 +98,15 @@ EXACT: Final = Conversions()
 def _is_unbounded(declared: str) -> bool:
     family, digits, _ = field_types.parse(declared)
     return family is Family.DECIMAL and (digits is None or digits > _BOUNDED_DIGITS_MAX)
+
+
+def _may_exceed(column: Column, scale: int) -> bool:
+    """Return False if it is quick to see that no value has more decimal places."""
+    from molecule.model.encoding.arrow_arrays import pc
+
+    if not column.is_arrow or column.kind is not Kind.TEXT:
+        return column.kind is not Kind.INTEGER
+    return bool(pc.match_substring_regex(column.array, rf"\.\d{{{scale + 1}}}|[eE]").true_count)
 
 
 def _rounded(value: Any, unit: decimal.Decimal) -> str | None:

@@ -69,6 +69,8 @@ class TypeTable:
     """If True, the target handles `WritePlan.partial`, and a merge reads only keys with `scan`."""
     has_unbounded_decimals: bool = False
     """If True, a decimal without a precision gets a string column whose `SQL_TYPE` is `numeric`."""
+    has_zero_dates: bool = False
+    """If True, the date columns of a target that `converts_values` hold `0000-00-00`."""
 
 
 @dataclass(frozen=True, slots=True)
