@@ -8,7 +8,9 @@ import pytest
 import pytest_asyncio
 
 from molecule.component.contract import CallContext, Request
+from molecule.config import Limits
 from molecule.connectors.sql.target._rows import RowSender
+from molecule.connectors.support.warehouses import survey
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.model.errors import StepError
@@ -114,12 +116,12 @@ async def test_changes_follow_a_load(db):
 
 async def test_odd_names_and_keys_that_differ_only_in_case_or_padding(db):
     odd, keys = 'a "b` :c 5% é', ["a", "A", "a ", "á", ""]
-    shape = {"order": "text", odd: "bytea", "select": "integer"}, ("order", odd), "raw.group é"
+    shape = {"order": "text", odd: "bytea", "select": "integer"}, ("order", odd), "raw.group é 5%"
     given = [{"order": key, odd: b"\0", "select": at} for at, key in enumerate(keys)]
     assert not await db.reload(given, *shape)
     changes = [delete(**given[1]), put(given[2] | {"select": 9}), put(given[0] | {odd: b"\0\0"})]
     assert not await db.merge(changes, *shape)
-    name = '"raw_group é"' if db.kind == "sqlite" else 'raw."group é"'
+    name = '"raw_group é 5%"' if db.kind == "sqlite" else 'raw."group é 5%"'
     stored = await db.run(f'SELECT "order", "select" FROM {name} ORDER BY 2')
     assert stored == [("a", 0), ("a", 0), ("á", 3), ("", 4), ("a ", 9)]
 
@@ -194,6 +196,7 @@ async def test_an_attempt_that_loses_its_lease_commits_nothing(db, monkeypatch):
         assert await db.stored() == [(1, "a", 0)]
 
 
+@pytest.mark.soak
 async def test_an_append_survives_a_crash_after_its_commit(target):  # noqa: F811
     load = target.load("type: sql.write, table: t, on_error: dead_letter", rows([700, 701]))
     load.die_at(
@@ -245,3 +248,61 @@ async def test_a_loose_collation_never_lets_one_key_overwrite_another(db):
     assert ["collation" in reason for reason in refused.values()] == [True] * (db.kind == "mysql")
     await db.merge([delete(id="A")], columns)
     assert sorted(await db.stored()) == [("B", "a", 0), ("a", "a", 0)]
+
+
+async def test_a_numbered_column_never_replaces_the_key_zero(db):
+    is_mysql = db.kind == "mysql"
+    await db.run(
+        f"CREATE TABLE r (id int {'AUTO_INCREMENT' * is_mysql} PRIMARY KEY, s text, n int)"
+    )
+    assert list(await db.reload([row(0), row(5)])) == [0] * is_mysql
+    assert await db.stored() == [(0, "a", 0), (5, "a", 0)][is_mysql:]
+
+
+async def test_views_triggers_and_deferred_constraints_of_postgresql(db):
+    if db.kind != "postgres":
+        pytest.skip("for PostgreSQL")
+    await db.reload([row(1)])
+    await db.run(
+        "CREATE VIEW v AS SELECT * FROM r",
+        "ALTER TABLE r ADD UNIQUE (n) INITIALLY DEFERRED",
+        "CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
+        "IF new.n = 7 THEN RAISE 'not 7'; END IF; RETURN NULL; END $$",
+        "CREATE TRIGGER veto BEFORE INSERT ON r FOR EACH ROW WHEN (new.id > 6) "
+        "EXECUTE FUNCTION veto()",
+    )
+    with pytest.raises(StepError, match="type of n to text, because view v depends"):
+        await db.reload([row(2)], COLUMNS | {"n": "text"})
+    given = [{"id": key, "n": n} for key, n in ((2, 0), (3, 0), (7, 7), (8, 8))]
+    assert list(await db.reload(given, {"id": "integer", "n": "bigint"})) == [1, 2, 3]
+    assert await db.run("SELECT * FROM v") == [(2, None, 0)]
+
+
+@pytest.mark.parametrize("count", [2, 1_001])
+async def test_other_writes_name_the_column_with_nul_and_a_fix_that_works(target, count):  # noqa: F811
+    if "postgres" not in target.settings:
+        pytest.skip("for PostgreSQL")
+    given = [row(n, "a\0b" if n == 1 else r"\u0000") for n in range(count)]
+    write = "type: sql.upsert, table: t, match: id, on_error: dead_letter"
+    ((_, _, error),) = (await target.load(write, given).outcome()).dead_letters
+    assert "s: the value contains the character NUL" in error
+    fix = error[error.index("$replace") :]
+    await target.load(f"{write}, values: {{id: id, s: '{fix}'}}", given[1:2]).outcome()
+    assert await target.run("SELECT s FROM t WHERE id < 2 ORDER BY id") == [(r"\u0000",), ("ab",)]
+
+
+@pytest.mark.soak
+async def test_a_long_replacement_is_repeated_after_an_interruption(target, monkeypatch):  # noqa: F811
+    upsert, failures = RowSender.upsert, [TimeoutError()]
+
+    async def interrupted(self, batch):
+        await upsert(self, batch)
+        if failures:
+            raise failures.pop()
+
+    monkeypatch.setattr(RowSender, "upsert", interrupted)
+    monkeypatch.setattr(survey, "BATCH_ROWS", 10)
+    write = "type: sql.write, table: t, mode: replace, on_error: dead_letter"
+    outcome = await target.load(write, rows([700]), limits=Limits(batch_rows=400)).outcome()
+    assert [letter[0].value["id"] for letter in outcome.dead_letters] == [700]
+    assert await target.ids() == [n for n in range(1_500) if n != 700]

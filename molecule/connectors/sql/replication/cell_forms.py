@@ -109,11 +109,13 @@ def _exact_form(declared: str, field: Any) -> CellForm:
 
 def _database_form(*declared: str) -> CellForm:
     """Choose by the SQL types of the source and of a database, which returns document values."""
+    if "real" in declared:
+        return CellForm(_single, _single, is_verbatim=True)
     families = [field_types.parse(name).family for name in declared]
     for kinds, form in (
         ({Family.INTEGER, Family.DECIMAL, Family.FLOAT, Family.BOOLEAN}, _number),
         ({Family.DATE, Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE}, _instant),
-        ({Family.TIME}, _time),
+        ({Family.TIME}, _clock),
     ):
         if kinds.intersection(families):
             return CellForm(form, form, is_verbatim=True)
@@ -121,6 +123,11 @@ def _database_form(*declared: str) -> CellForm:
         return CellForm(_text, _text, is_verbatim=True)
     source, target = (_json if one is Family.JSON else _json_or_its_text for one in families)
     return CellForm(source, target, is_verbatim=True)
+
+
+def _clock(text: str) -> str:
+    """Remove the trailing zeros of a time, which may be 24:00:00 in a database."""
+    return text.rstrip("0").removesuffix(".") if "." in text else text
 
 
 def _json_or_its_text(value: Any) -> str:

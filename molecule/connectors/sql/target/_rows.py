@@ -3,7 +3,7 @@
 # ruff: noqa: S608  # The statements contain only quoted names.
 
 import re
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -21,7 +21,9 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.target import omitted_flag, table_error
 from molecule.expression.expression import data_error
+from molecule.model.encoding import lossless_json
 from molecule.model.encoding.arrow_arrays import integers, pc
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -38,6 +40,10 @@ _ROW_NUMBERS: Final = (1118, 1526, 1644)
 """MySQL's errors for a row that is too large, has no partition, or makes a trigger signal."""
 _NAMED_COLUMN: Final = re.compile(r"""(?:[Cc]olumn|Field) (?:`[^`]*`\.)*["'`](.+?)["'`]""")
 _DISCARDED: Final = "a trigger, rule or policy of the table has discarded the row"
+_RENUMBERED: Final = (
+    "the server would replace 0 with the next number; remove AUTO_INCREMENT from the column, or "
+    "add NO_AUTO_VALUE_ON_ZERO to the server's sql_mode"
+)
 _COLLIDES: Final = (
     "the column's collation takes this key for that of another row; give the column a binary "
     "collation without padding, such as utf8mb4_nopad_bin or utf8mb4_0900_bin"
@@ -73,6 +79,7 @@ class RowSender:
     collated: Sequence[str] = ()
     """The columns of the key that must be compared more exactly than the table does."""
     on_progress: Callable[[], None] = lambda: None
+    renumbered: Collection[str] = ()
     rejected: list[RejectedRow] = field(default_factory=list)
     _rejected_bytes: int = 0
 
@@ -107,6 +114,9 @@ class RowSender:
     async def upsert(self, batch: Any) -> None:
         """Update or insert rows."""
         rows = await self._fit(batch, self.columns)
+        for name in filter(rows.columns.__contains__, self.renumbered):
+            if zeros := [at for at, value in enumerate(rows.columns[name].values) if value == 0]:
+                raise refuse_rows(dict.fromkeys(zeros, data_error(_RENUMBERED, field=name)))
         writer = replace(self.write.writer, counts=WriteCounts())
         await writer.write(rows, self.key)
         receipt = writer.receipt(rows.count)
@@ -162,7 +172,7 @@ class RowSender:
         if not given:
             raise data_error("the row has none of the table's columns")
         columns = await tables.computed(
-            len(batch), lambda: {name: _verbatim.decode(batch[name]) for name in given}
+            len(batch), lambda: {name: self._decode(batch[name]) for name in given}
         )
         present = {
             name: pc.invert(flag).to_pylist()
@@ -170,6 +180,13 @@ class RowSender:
             if flag.true_count and flag.false_count
         }
         return replace(await self.write.fit(Rows(len(batch), columns)), present=present)
+
+    def _decode(self, array: Any) -> Column:
+        column = _verbatim.decode(array)
+        if column.declared != "bytea[]" or isinstance(self.write.writer.dialect, Postgresql):
+            return column
+        # Other databases keep an array as JSON, in which bytes are base64.
+        return Column(lossless_json.loads(lossless_json.dumps_outgoing(column.values)))
 
     async def _run(self, action: Action, batch: Any) -> None:
         try:

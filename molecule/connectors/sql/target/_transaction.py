@@ -8,6 +8,7 @@ so an attempt that has lost its lease cannot commit after its successor.
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -152,9 +153,10 @@ class PlanTransaction:
 
     async def _replace(self, change: Reshaping) -> None:
         dialect, editor, table = self.client.dialect, self._editor, change.table
-        if change and isinstance(dialect, Mysql):
+        if self.plan.resets_schema and isinstance(dialect, Mysql):
             shadow = MysqlShadow(editor)
-            if await shadow.create(change):
+            await shadow.drop_leftovers(dialect)
+            if change and await shadow.create(change):
                 name = shadow.editor.table
                 await self._send(self._sender(name, await self._structure(name), ()))
                 self.plan.before_commit()
@@ -217,6 +219,7 @@ class PlanTransaction:
             key,
             [column for column in key if column in table.collated],
             self.plan.before_commit,
+            table.renumbered,
         )
 
     async def _send(self, sender: RowSender) -> None:
@@ -239,7 +242,14 @@ class PlanTransaction:
             time_rules.warn(warnings)
 
     async def _batches(self) -> AsyncIterator[Any]:
-        batches = self.plan.batches()
-        while (batch := await asyncio.to_thread(next, batches, None)) is not None:
-            for start in range(0, len(batch), _STATEMENT_ROWS):
-                yield batch.slice(start, _STATEMENT_ROWS)
+        # Even discarding the iterator may wait for the event loop, so only the thread refers to it.
+        held, thread = [self.plan.batches()], ThreadPoolExecutor(1, "table-batches")
+        try:
+            while (
+                batch := await asyncio.wrap_future(thread.submit(lambda: next(held[0], None)))
+            ) is not None:
+                for start in range(0, len(batch), _STATEMENT_ROWS):
+                    yield batch.slice(start, _STATEMENT_ROWS)
+        finally:
+            thread.submit(held.clear)
+            thread.shutdown(wait=False)

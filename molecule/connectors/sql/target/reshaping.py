@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from molecule.connectors.sql.dialects.base import split_table_name
+from molecule.connectors.sql.dialects.base import Dialect, split_table_name
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.connectors.sql.target.structure import Structure
@@ -150,6 +150,12 @@ class MysqlShadow:
         self.editor = replace(editor, table=f"{start}_new")
         self._run = editor.connection.exec_driver_sql
 
+    async def drop_leftovers(self, dialect: Dialect) -> None:
+        """Drop the copies of an interrupted reload, which may have excluded columns."""
+        for copy in (self.editor, self._old):
+            if await dialect.read_columns(copy.connection, copy.table):
+                await self._run(f"DROP TABLE {copy.target}")
+
     async def create(self, change: Reshaping) -> bool:
         """Create the empty copy. Return False if the table must stay, and can take the rows."""
         name, editor = self._table.table, self.editor
@@ -168,7 +174,6 @@ class MysqlShadow:
             clauses.append(f"ADD PRIMARY KEY ({editor.quoted(*change.key)})")
         if change.changes_key and change.table.key:
             clauses.insert(0, "DROP PRIMARY KEY")
-        await self._run(f"DROP TABLE IF EXISTS {editor.target}, {self._old.target}")
         await self._run(f"CREATE TABLE {editor.target} LIKE {self._table.target}")
         await self._run(f"ALTER TABLE {editor.target} {', '.join(clauses)}")
         return True

@@ -40,6 +40,8 @@ class Structure:
     generated: Collection[str] = ()
     collated: Collection[str] = ()
     """The columns in which MySQL takes different strings for equal."""
+    renumbered: Collection[str] = ()
+    """The column in which MySQL would store the next number in place of 0."""
 
 
 def table_name(dialect: Dialect, name: str) -> str:
@@ -66,7 +68,7 @@ async def read_structure(dialect: Dialect, connection: "AsyncConnection", table:
     columns, run = await dialect.read_columns(connection, table), connection.exec_driver_sql
     if not columns:
         return Structure()
-    editor, collated = EDITORS[type(dialect)](connection, table), []
+    editor, collated, renumbered = EDITORS[type(dialect)](connection, table), [], []
     rows: Sequence[Any]
     if isinstance(dialect, Postgresql):
         rows = (await run(_POSTGRESQL, (editor.target,))).all()
@@ -86,6 +88,9 @@ async def read_structure(dialect: Dialect, connection: "AsyncConnection", table:
             for one in shown
             if one["Collation"] and not one["Collation"].endswith(_EXACT_COLLATIONS)
         ]
+        renumbered = [one["Field"] for one in shown if "auto_increment" in one["Extra"]]
+        if renumbered and "NO_AUTO_VALUE_ON_ZERO" in (await run("SELECT @@sql_mode")).scalar_one():
+            renumbered = []
     return Structure(
         columns,
         declared,
@@ -93,4 +98,5 @@ async def read_structure(dialect: Dialect, connection: "AsyncConnection", table:
         [name for name, _, is_key in rows if is_key],
         [name for name, is_generated, _ in rows if is_generated],
         collated,
+        renumbered,
     )
