@@ -142,6 +142,8 @@ class Destination:
     columns: dict[str, str]
     key: list[str]
     """The field that has each column of the source's key, or none if the steps change one."""
+    copies: dict[str, str]
+    """The field that has each source column which arrives unchanged."""
     has_steps: bool
     definition: list[str]
     """Changes whenever the same source rows may give other rows, or go elsewhere."""

@@ -145,3 +145,30 @@ async def test_an_upsert_deletes_its_own_rows_and_keeps_all_others(stage):
     await stage.catch_up()
     await stage.catch_up("DELETE FROM pay WHERE id = 1")
     assert await copy(stage, "id", target="replica") == [(2,), (9,)]
+
+
+@pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])
+async def test_a_cascade_writes_only_the_affected_rows(servers, tmp_path, action):
+    async with staged(servers, tmp_path, "mariadb", ["replica"]) as stage:
+        replica = stage.targets["replica"]
+        await stage.source.run(
+            "CREATE TABLE a (id int PRIMARY KEY)",
+            *(
+                f"CREATE TABLE {child} (id int PRIMARY KEY, up int, fee decimal(5,2) DEFAULT 1.5, "
+                f"FOREIGN KEY (up) REFERENCES {parent} (id) ON DELETE {action} ON UPDATE CASCADE)"
+                for parent, child in ("ab", "bc")
+            ),
+            "INSERT INTO a VALUES (1), (2), (3), (4)",
+            "INSERT INTO b (id, up) VALUES (1, 1), (2, 2), (3, 3), (4, NULL)",
+            "INSERT INTO c SELECT * FROM b",
+        )
+        await stage.deploy([stage.write("replica")])
+        await stage.catch_up()
+        versions = "SELECT id, xmin::text AS version FROM {} WHERE id > 2"
+        await replica.run(f"CREATE VIEW v AS {' UNION ALL '.join(map(versions.format, 'bc'))}")
+        before = await copy(stage, target="replica", table="v")
+        await stage.catch_up("DELETE FROM a WHERE id IN (1, 4)", "UPDATE a SET id = 9 WHERE id = 2")
+        for table in "bc":
+            right = sorted(tuple(row.values()) for row in await stage.source.rows(table))
+            assert await copy(stage, target="replica", table=table) == right
+        assert await copy(stage, target="replica", table="v") == before

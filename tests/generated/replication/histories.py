@@ -25,6 +25,8 @@ _EVENTS = {
 _IDS = range(1, 9)
 _COUNTRIES = ("'US'", "'DE'", "'FR'")
 _SECRET = "SECRET-"
+_EXPECTED = re.compile(r"all rows were refused|extra\d|backup")
+"""A load may find only spoiled rows, or lose a column or its table before it runs."""
 PLAYED = Counter()
 """How often each event has happened, and how many rows were set aside."""
 
@@ -216,6 +218,10 @@ class Player:
                 assert _SECRET not in str(await target.rows(table)), f"{table} has a secret"
         for file in filter(Path.is_file, folder.rglob("*")):
             assert _SECRET.encode() not in _content(file), f"{file} has a secret"
+        # A reload after a failed execution would hide its fault.
+        for execution in {order.execution for order in self.stage.node.started}:
+            ended = await self.stage.node.read("execution", execution)
+            assert ended["state"] != "FAILED" or _EXPECTED.search(ended["error"]), ended["error"]
         for letter in (await self.stage.node.read("dead_letters", ""))["items"]:
             PLAYED["rows set aside"] += 1
             for part in ("table people", r"\bid\W+\d", "column (born|note)"):

@@ -1,8 +1,8 @@
 """The interface through which triggers read the changes of any database."""
 
-from collections.abc import AsyncGenerator, Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from molecule.connectors.sql.cdc.position import Batch, Position
 from molecule.model.errors import StepError
@@ -14,6 +14,16 @@ def is_position_lost(error: StepError) -> bool:
     A recreated publication shares its code with mistakes in the setup, so a fact marks it.
     """
     return error.error_code in ("slot_lost", "log_lost") or "position_lost" in error.facts
+
+
+class CascadedRows(NamedTuple):
+    """The rows of a table that a foreign key may have changed without an entry in the log."""
+
+    table: str
+    column: str = ""
+    """The integer column of the foreign key in lower case, or "" if any row may have changed."""
+    values: Collection[int | None] = ()
+    """The values that the rows had before and have after the change."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +42,8 @@ class SourceSettings:
 
     The call precedes the batch that passes the gap. By default, the gap is a warning.
     """
+    on_cascade: Callable[[CascadedRows], None] | None = None
+    """Receives the effects of foreign keys, which are otherwise gaps."""
 
 
 class ChangeSource(Protocol):

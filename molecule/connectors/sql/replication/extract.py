@@ -19,8 +19,9 @@ from molecule.connectors.sql.incremental import Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most
 from molecule.connectors.sql.replication import changed_rows
 from molecule.connectors.sql.replication.hashing import Hasher
-from molecule.connectors.sql.replication.reading import select
+from molecule.connectors.sql.replication.reading import select, within
 from molecule.connectors.sql.replication.row_output import RowOutput
+from molecule.connectors.support.warehouses.replication import Scope
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding import json_nulls
@@ -124,7 +125,13 @@ async def _load(
     hasher = Hasher(client) if table.hashed else None
     if hasher is not None and hasher.key_id != order.get("key_id"):
         raise statement_error("hash_key: this node has another key than the trigger's node")
-    is_full = order["number"] == table.load
+    if "scope" in order:
+        scope = Scope(*order["scope"])
+        if scope.field and (scope.field not in table.columns or scope.field in table.hashed):
+            raise statement_error(_NOT_AN_ORDER)
+        statement = within(client.dialect, statement, scope)
+    is_snapshot = order["number"] == table.load
+    is_full = is_snapshot or "scope" in order
     # A load or an unsuccessful execution may have changed the target since the last digest.
     digest = hashlib.sha256(encode_value([table.load, table.unsuccessful]))
     rows = RowOutput(builder, order["rows"]) if "rows" in order else None
@@ -155,7 +162,7 @@ async def _load(
     if not is_full and await _is_repeat(order["state"], digest.hexdigest(), call):
         return Reply((), f"{detail}; the last execution read the same rows")
     if rows is not None:
-        await asyncio.to_thread(rows.take_read, "snapshot" if is_full else "update", output)
+        await asyncio.to_thread(rows.take_read, "snapshot" if is_snapshot else "update", output)
         return await asyncio.to_thread(rows.reply, detail, is_load=is_full)
     return Reply(([],) if is_full and not count else output, detail, types=builder.types)
 

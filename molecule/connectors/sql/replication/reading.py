@@ -2,6 +2,7 @@
 
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support.warehouses.replication import Scope
 from molecule.model.field_types import FieldTypes
 from molecule.model.runtime.replicated_tables import TableState
 
@@ -26,3 +27,13 @@ def select_columns(dialect: Dialect, source: str, types: FieldTypes) -> Statemen
 
     columns = ", ".join(map(selected, types))
     return empty.rewritten(f"SELECT {columns} FROM {source} t")  # noqa: S608 - quoted names from the catalog
+
+
+def within(dialect: Dialect, query: Statement, scope: Scope) -> Statement:
+    """Restrict the result of `select` to the rows within a scope."""
+    if not scope.field:
+        return query
+    column = f"t.{dialect.result_column(scope.field, Statement.of(''))}"
+    values = ", ".join("NULL" if one is None else f"{one:d}" for one in scope.values)
+    nulls = f" OR {column} IS NULL" if None in scope.values else ""
+    return query.rewritten(f"{query.source} WHERE {column} IN ({values}){nulls}")

@@ -16,7 +16,7 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
-from molecule.connectors.sql.replication.reading import select_columns
+from molecule.connectors.sql.replication.reading import select_columns, within
 from molecule.connectors.sql.schema.column_types import Guess
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.target._rows import RowSender
@@ -25,16 +25,19 @@ from molecule.connectors.sql.target.structure import Structure, read_structure, 
 from molecule.connectors.support.target_errors import no_answer
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses._to_arrow import to_array
+from molecule.connectors.support.warehouses.replication import Scope
 from molecule.connectors.support.warehouses.target import GENERATED, WritePlan, table_error
 from molecule.model import field_types
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.arrow_arrays import pa
 from molecule.model.encoding.columns import Column
 from molecule.model.errors import StepError
+from molecule.model.field_types import Family
 
 _Result = TypeVar("_Result")
 _SQLITE_TIMEOUT_S: Final = 24 * 3600
 """SQLite's limit covers a whole transaction. The step's timeout still ends one that stalls."""
+_LISTED_VALUES_MAX: Final = 1_000
 
 
 class SqlTable:
@@ -160,7 +163,9 @@ class SqlTable:
             return
         schema = pa.schema(map(self._field, columns or self._structure.declared))
         pages: asyncio.Queue[Any] = asyncio.Queue(1)
-        reading = self._start(lambda: self._read(schema, pages))
+        reading = self._start(
+            lambda: self._read(schema, _scope_of(among, self._structure.declared), pages)
+        )
         try:
             while (page := self._wait(pages.get)) is not None:
                 if isinstance(page, Exception):
@@ -183,13 +188,13 @@ class SqlTable:
             await sender.send(find, keys)
         return stored
 
-    async def _read(self, schema: Any, pages: "asyncio.Queue[Any]") -> None:
+    async def _read(self, schema: Any, scope: Scope, pages: "asyncio.Queue[Any]") -> None:
         def add(columns: Mapping[str, Column], _count: int) -> None:
             arrays = [self._array(field, columns[field.name]) for field in schema]
             self._wait(lambda: pages.put(pa.record_batch(arrays, schema=schema)))
 
         try:
-            query = self._select(schema.names)
+            query = within(self._client.dialect, self._select(schema.names), scope)
             await read_all(self._client, query, {}, self._call, builder=PageReader(add))
         except Exception as error:  # noqa: BLE001 - `scan` raises it
             await pages.put(error)
@@ -206,3 +211,14 @@ class SqlTable:
         dialect, empty = self._client.dialect, Statement.of("")
         source = ".".join(dialect.result_column(part, empty) for part in self._name.split("."))
         return select_columns(dialect, source, {at: self._structure.declared[at] for at in names})
+
+
+def _scope_of(among: Mapping[str, Any] | None, declared: Mapping[str, str]) -> Scope:
+    """Return the wanted rows if a few integers identify them, or else all rows."""
+    for name, array in (among or {}).items():
+        is_integer = field_types.parse(declared[name]).family is Family.INTEGER
+        is_listed = is_integer and len(array) <= _LISTED_VALUES_MAX
+        texts = list(map(str, array.to_pylist())) if is_listed else []
+        if texts and all(text.isascii() and text.isdigit() for text in texts):
+            return Scope(name, list(map(int, texts)))
+    return Scope("", ())

@@ -11,6 +11,7 @@ from itertools import pairwise
 from typing import Any, Final
 
 from molecule.component.contract import Receipt
+from molecule.connectors.support.warehouses import _scoped_merge
 from molecule.connectors.support.warehouses._batch_conversion import BatchConverter, Problems
 from molecule.connectors.support.warehouses._checksum import Checksum
 from molecule.connectors.support.warehouses._layout import plan_layout
@@ -19,6 +20,7 @@ from molecule.connectors.support.warehouses._staging import Staged, read_ahead
 from molecule.connectors.support.warehouses._verbatim import value_type
 from molecule.connectors.support.warehouses.changes import Changes, Member, Origin, failed_record
 from molecule.connectors.support.warehouses.rejections import Rejections
+from molecule.connectors.support.warehouses.replication import Scope
 from molecule.connectors.support.warehouses.survey import Survey, TableInput
 from molecule.connectors.support.warehouses.target import (
     DELETED,
@@ -54,6 +56,9 @@ class TableLoad:
     ) -> None:
         self._survey, self._table, self._target, self._types = survey, table, target, types
         self._existing = target.describe()
+        self._scope = scope = table.source.scope if table.source else None
+        if scope and not scope.field and table.count > _scoped_merge.COMPARED_ROWS_MAX:
+            self._scope, table.mode = None, WriteMode.REPLACE
         layout = plan_layout(survey, table, self._existing, types)
         self._mode, self._merges = table.mode, table.mode is WriteMode.MERGE
         key = layout.key if self._merges else ()
@@ -82,8 +87,20 @@ class TableLoad:
             return
         for batch in self._converted():
             self._staged.add(batch)
+        if self._scope and self._existing is not None:
+            stored = self._stored_in(self._scope)
+            self._staged = _scoped_merge.differences(self._staged, stored, self._layout)
         if self._merges:
             self._merge()
+
+    def _stored_in(self, scope: Scope) -> Iterator[Any]:
+        """Yield the table's rows within the scope, converted like those of the write."""
+        table = self._table.name, self._target, self._existing, self._layout
+        for rows in _scoped_merge.stored_rows(*table, scope):
+            self._survey.check()
+            changes = Changes(rows, range(len(rows)), len(rows))
+            arrays = self._converter.convert(changes, rows.fields()).arrays
+            yield pa.record_batch({**arrays, CLAIM: self._claim(changes, {})})
 
     def _converted(self) -> Iterator[Any]:
         name, count, size_bytes = self._table.name, 0, 0

@@ -1,8 +1,8 @@
 """The description of a source table that a trigger passes to a write."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.support.warehouses.target import WriteMode
@@ -21,6 +21,13 @@ def is_removal(properties: Mapping[str, Any]) -> bool:
     return bool(properties[TRIGGER_PROPERTY].get(OPERATION) == DELETE)
 
 
+class Scope(NamedTuple):
+    """The rows whose `field` has one of the `values`, or all rows if `field` is empty."""
+
+    field: str
+    values: Sequence[int | None]
+
+
 @dataclass(frozen=True, slots=True)
 class ReplicatedTable:
     """The defaults for the fields that a write leaves unset."""
@@ -36,6 +43,8 @@ class ReplicatedTable:
     """The shared group with the table's `TableState`, which tells if the write is out of date."""
     number: int = 0
     """The position of the execution among those of the table."""
+    scope: Scope | None = None
+    """The stored rows that a merge deletes, unless it has them."""
 
     def to_json(self) -> dict[str, Any]:
         """Return the value for the field `REPLICATION`."""
@@ -47,6 +56,7 @@ class ReplicatedTable:
             "changes": self.changes,
             "state": self.state,
             "number": self.number,
+            **({"scope": list(self.scope)} if self.scope else {}),
         }
 
     @classmethod
@@ -54,7 +64,8 @@ class ReplicatedTable:
         """Reverse `to_json`."""
         try:
             mode, key = WriteMode(value["mode"]), tuple(value["key"])
-            order = value.get("state", ""), value.get("number", 0)
+            scope = Scope(*value["scope"]) if "scope" in value else None
+            order = value.get("state", ""), value.get("number", 0), scope
             return cls(value["table"], mode, key, dict(value["columns"]), value["changes"], *order)
         except (KeyError, TypeError, ValueError):
             message = f"the property {TRIGGER_PROPERTY}.{REPLICATION} does not describe a table"

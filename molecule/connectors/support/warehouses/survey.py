@@ -44,6 +44,7 @@ class TableInput:
     source: ReplicatedTable | None
     fields: dict[str, set[str]] = field(default_factory=dict)
     """The declared types of each field."""
+    count: int = field(default=0, kw_only=True)
     gap: str = ""
     """The reason why rows may be missing."""
     cached: list[Changes] | None = field(default_factory=list)
@@ -66,7 +67,7 @@ class Survey:
                 for omitted in changes.unchanged.values():
                     for column in omitted:
                         table.fields.setdefault(column, set())
-                count += changes.count
+                count, table.count = count + changes.count, table.count + changes.count
                 size_bytes += changes.rows.content_bytes if count <= BATCH_ROWS else 0
                 if table.cached is None or count > BATCH_ROWS or size_bytes > _CACHED_BYTES_MAX:
                     table.cached = None

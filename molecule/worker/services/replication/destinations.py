@@ -38,6 +38,7 @@ class Destinations:
                 else f"{routes.table_name(write)} of {write.connection}",
                 columns={name: one.declared for name, one in route.fields.items()},
                 key=_key(table, write, route),
+                copies={one.column: name for name, one in route.fields.items() if one.column},
                 has_steps=bool(route.steps),
                 definition=[*self._addresses(write), *self._digests(route)],
             )

@@ -10,7 +10,7 @@ from molecule.connectors.sql.cdc._binlog.catalog import Cascade, Table
 from molecule.connectors.sql.cdc._binlog.events import Event
 from molecule.connectors.sql.cdc._binlog.rows import Layout, Row, RowReader, Sessions, Unreadable
 from molecule.connectors.sql.cdc._binlog.statements import Effect
-from molecule.connectors.sql.cdc.source_protocol import SourceSettings
+from molecule.connectors.sql.cdc.source_protocol import CascadedRows, SourceSettings
 from molecule.model.field_types import NO_TYPES, FieldTypes
 
 VERSIONED: Final = (
@@ -67,7 +67,7 @@ class ChangeReader:
         self._is_catalog_stale = False
         for cascades in self._cascades.values():
             for each in cascades:
-                if self._is_captured(each.child):
+                if self._is_captured(each.child) and self._settings.on_cascade is None:
                     self._warn_once(f"table {each.child}: {_cascade_reason(each)}")
 
     async def of_rows(self, table_map: Event, event: Event) -> tuple[list[Row], FieldTypes]:
@@ -157,21 +157,31 @@ class ChangeReader:
             )
 
     async def _report_cascades(self, table: Table, table_map: Event, event: Event) -> None:
-        updated = None
+        on_cascade, updated = self._settings.on_cascade, None
         if events.OPERATIONS[event.kind] == "update":
             updated = frozenset(name for key in self._cascades[table] for name in key.referenced)
-            if not catalog.fired_cascades(self._cascades, table, updated):
-                return
-            with suppress(Unreadable):
+        if not catalog.fired_cascades(self._cascades, table, updated):
+            return
+        rows: list[Row] = []
+        with suppress(Unreadable):
+            if updated is not None or on_cascade is not None:
                 _, rows = await self._rows.read(table_map, event)
-                updated = frozenset(
-                    name.lower()
-                    for old, new in zip(rows[::2], rows[1::2], strict=True)
-                    for name in new
-                    if name not in old or old[name] != new[name]
-                )
-        for each in catalog.fired_cascades(self._cascades, table, updated):
-            self.report_gap(_cascade_reason(each), [each.child])
+        if rows and updated is not None:
+            updated = frozenset(
+                name.lower()
+                for old, new in zip(rows[::2], rows[1::2], strict=True)
+                for name in new
+                if name not in old or old[name] != new[name]
+            )
+        fired = catalog.fired_cascades(self._cascades, table, updated)
+        is_cyclic = any(each.child == table for each in fired)
+        for each in fired:
+            if on_cascade is None:
+                self.report_gap(_cascade_reason(each), [each.child])
+            elif each in self._cascades[table] and not is_cyclic:
+                on_cascade(_cascaded_rows(each, rows, "DELETE" if updated is None else "UPDATE"))
+            else:
+                on_cascade(CascadedRows(str(each.child)))
 
     def _mark_omitted(self, table: Table, layout: Layout, changes: list[Row]) -> None:
         """List the columns that a session left out. Under a new key, their values are unknown."""
@@ -209,6 +219,18 @@ def document(
         "lsn": None,
         "committed_at": None,
     }
+
+
+def _cascaded_rows(cascade: Cascade, parents: list[Row], cause: str) -> CascadedRows:
+    """Return the children of some rows. Only integers compare alike in every target."""
+    values = [
+        next((value for name, value in row.items() if name.lower() in cascade.referenced), None)
+        for row in parents
+    ]
+    if len(cascade.columns) > 1 or set(map(type, values)) != {int}:
+        return CascadedRows(str(cascade.child))
+    nulls = [None] if f"ON {cause} SET NULL" in cascade.actions else []
+    return CascadedRows(str(cascade.child), min(cascade.columns), [*values, *nulls])
 
 
 def _cascade_reason(cascade: Cascade) -> str:

@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc._binlog.position import split_gtids
 from molecule.connectors.sql.cdc.position import parse_lsn
+from molecule.connectors.sql.cdc.source_protocol import CascadedRows
 from molecule.connectors.sql.cdc.sources import ChangeSource, SourceSettings, change_source
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
@@ -51,6 +52,7 @@ class ChangeLog:
         settings: Settings,
         context: TriggerContext,
         on_gap: Callable[[str, str], None],
+        on_cascade: Callable[[CascadedRows], None],
     ) -> None:
         def includes(name: str) -> bool:
             schema, _, table = name.partition(".")
@@ -59,7 +61,13 @@ class ChangeLog:
 
         self.name = name = settings.slot or _default_name(context)
         chosen = SourceSettings(
-            _BATCH_ROWS, settings.timeout_s, name, name, includes=includes, on_gap=on_gap
+            _BATCH_ROWS,
+            settings.timeout_s,
+            name,
+            name,
+            includes=includes,
+            on_gap=on_gap,
+            on_cascade=on_cascade,
         )
         self._source = change_source(client, chosen, context.report_warning)
         is_postgresql = isinstance(client.dialect, Postgresql)

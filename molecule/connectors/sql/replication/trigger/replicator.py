@@ -16,8 +16,10 @@ from itertools import chain
 from typing import Final
 
 from molecule.component.triggering import TriggerContext
+from molecule.connectors.sql.cdc.source_protocol import CascadedRows
 from molecule.connectors.sql.cdc.sources import is_position_lost
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.replication.trigger.cascades import Cascades
 from molecule.connectors.sql.replication.trigger.change_log import ChangeLog
 from molecule.connectors.sql.replication.trigger.failover import Failover
 from molecule.connectors.sql.replication.trigger.plans import Plan
@@ -49,7 +51,12 @@ class Replicator:
         self._settings, self._context = settings, context
         self._tables = TableSet(settings, context, client)
         is_captured = settings.method is Method.CDC
-        self._log = ChangeLog(client, settings, context, self._on_gap) if is_captured else None
+        self._log = (
+            ChangeLog(client, settings, context, self._on_gap, self._on_cascade)
+            if is_captured
+            else None
+        )
+        self._cascades = Cascades()
         self._failover: Failover | None = None
         if self._log is not None and self._log.publication is None:
             self._failover = Failover(self._log, self._tables, context.report_warning)
@@ -146,8 +153,10 @@ class Replicator:
             if table.buffered_bytes:
                 if is_idle or now_ms - table.buffered_at_ms >= _BUFFER_MS_MAX:
                     await table.submit_changes(tables.hasher, log.current_at_ms)
-            elif is_idle:
+            elif is_idle and table not in self._cascades:
                 table.current_at_ms = max(table.current_at_ms, log.current_at_ms)
+            if table in self._cascades and not table.buffered_bytes:
+                await self._cascades.submit(table, log, tables.hasher)
 
     async def _relieve_buffers(self, log: ChangeLog) -> None:
         """Queue the changes of the tables that have the most."""
@@ -162,6 +171,15 @@ class Replicator:
         for table in self._tables.captured.get(name, ()):
             self._context.report_warning(f"table {table.name} is loaded again: {reason}")
             table.require_load()
+
+    def _on_cascade(self, rows: CascadedRows) -> None:
+        for table in self._tables.captured.get(rows.table, ()):
+            if self._log is None or not self._cascades.add(table, rows, self._log.checkpoint):
+                if not table.state.is_load_due:
+                    self._context.report_warning(
+                        f"table {table.name} is loaded again: a foreign key may have changed it"
+                    )
+                table.require_load()
 
     async def _start_reads(self, now_ms: int) -> None:
         loads = Counter(
@@ -233,7 +251,8 @@ class Replicator:
             matched_patterns=tables.matched_patterns,
         )
         if log is not None:
-            waiting = (table.checkpoint for table in tables if table.checkpoint)
+            waiting = [table.checkpoint for table in tables if table.checkpoint]
+            waiting += self._cascades.checkpoints()
             oldest = min(waiting, key=lambda one: one.batches, default=log.checkpoint)
             position = self._failover.encode(oldest.stored) if self._failover else oldest.stored
             stored = replace(stored, position=position)

@@ -21,7 +21,7 @@ from molecule.connectors.sql.replication.trigger.change_log import Change, Check
 from molecule.connectors.sql.replication.trigger.plans import Plan
 from molecule.connectors.sql.replication.trigger.settings import Method
 from molecule.connectors.sql.replication.trigger.stored_group import StoredGroup
-from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
+from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
@@ -71,6 +71,11 @@ class Table:
         table = cls(context, name, group, await context.group(group))
         table.reloads = (await context.group(replicated_tables.reload_group(*names))).round
         return table
+
+    @property
+    def is_captured(self) -> bool:
+        """Whether the table takes its changes from the log."""
+        return self.plan is not None and self.plan.method is Method.CDC
 
     async def save(self) -> None:
         """Commit the state if it has changed."""
@@ -183,6 +188,16 @@ class Table:
             order["key_id"] = hasher.key_id
         await self._submit(replace(state, read_at_ms=now_ms), mode, order)
 
+    async def submit_scope(
+        self, column: str, values: list[int | None], hasher: Hasher | None
+    ) -> None:
+        """Submit a read of the rows with these values, or of all rows if `column` is empty."""
+        if self.open >= _OPEN_MAX:
+            self.require_load()
+        else:
+            order = {"scope": [column, values], "key_id": hasher.key_id if hasher else ""}
+            await self._submit(self.state, WriteMode.MERGE, order)
+
     async def submit_changes(self, hasher: Hasher | None, read_at_ms: int) -> None:
         """Submit the buffered changes, or require a load if they cannot be merged."""
         state, changes = self.state, self._take_changes()
@@ -217,6 +232,10 @@ class Table:
             fields = dict(zip(state.key, to.key, strict=False))
             order = {**order, "rows": {"key": fields, "has_steps": to.has_steps}}
             facts["step"] = to.step
+            if scope := order.get("scope"):
+                field = to.copies.get(scope[0], "")
+                order["scope"] = [scope[0] if field else "", scope[1]]
+                write = replace(write, scope=Scope(field, scope[1]))
         facts[REPLICATION] = write.to_json()
         value = {"table": state.source_name, "state": shared, "number": number, **order}
         documents = (Document(DocumentId("0"), value, properties={TRIGGER_PROPERTY: facts}),)
