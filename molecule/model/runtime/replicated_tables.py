@@ -80,6 +80,8 @@ class TableState(_Record):
     """The executions up to this number must no longer write, because newer rows may follow them."""
     load: int = 0
     """The number of the execution that last loaded all rows."""
+    cascade_read: int = 0
+    """The number of the execution that last read the rows of a cascade."""
     loaded_at_ms: int = 0
     is_load_due: bool = True
     definition: str = ""
@@ -116,6 +118,11 @@ class TableState(_Record):
             hashed=first.hashed,
             held=first.held,
         )
+
+    @property
+    def last_query(self) -> int:
+        """The number of the last execution that may have seen rows before the log showed them."""
+        return max(self.load, self.cascade_read)
 
     @property
     def source_name(self) -> str:

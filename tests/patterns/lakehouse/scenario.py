@@ -32,6 +32,7 @@ class Systems:
     sources: dict[str, Database]
     bucket: seaweedfs_server.Server
     connections: dict[str, dict[str, Any]]
+    reports: postgresql_server.Server
 
     def files(self, environment: str = "dev") -> dict[str, str]:
         """Return the files to deploy."""
@@ -72,6 +73,27 @@ class Systems:
                     name, table, lambda rows, wanted=wanted: lake.checksum(rows) == wanted
                 )
                 total += len(rows)
+        return total
+
+    async def wait_for_replica(self) -> int:
+        """Wait until the SQL replica has the shop's recent rows, masked. Return their number."""
+        shop, total = self.sources["shop"], 0
+
+        async def is_equal(table: str, wanted: str) -> bool | None:
+            async with self.reports.client("reports") as client:
+                exists = await client.fetchval("SELECT to_regclass($1)", table)
+                rows = await client.fetch(f"SELECT * FROM {table}") if exists else []
+            return lake.checksum(rows) == wanted or await asyncio.sleep(1)
+
+        for table in shop.tables:
+            rows = [
+                lake.with_hashed_email(row) | {"name": row["name"] and "Z."}
+                for row in await shop.rows(table)
+                if row["day"].day >= 15
+            ]
+            check = partial(is_equal, table, lake.checksum(rows))
+            await poll_until(check, what=f"the replica of {table}", within_s=_WITHIN_S)
+            total += len(rows)
         return total
 
     async def _wait_for(self, source: str, table: str, is_ready: Callable[[Any], bool]) -> None:
@@ -120,6 +142,9 @@ async def external_systems(tables: int = len(TABLES), rows: int = 2_000) -> Asyn
                 bucket.settings(url="s3://lake/shop", credential=secret, catalog=catalog)
             ),
         }
+        await erp.run("CREATE DATABASE reports")
+        url = erp.url.removesuffix("postgres") + "reports"
+        connections["reports"] = {**connections["erp"], "url": url}
         # Opening the catalog creates its tables, which the checks must not do while a node does.
         with iceberg_lakes.library_catalog(connections["iceberg-lake"]):
             pass
@@ -130,7 +155,7 @@ async def external_systems(tables: int = len(TABLES), rows: int = 2_000) -> Asyn
         for source in sources.values():
             for _ in range(tables - 1):
                 await source.add_table()
-        yield Systems(sources, bucket, connections)
+        yield Systems(sources, bucket, connections, erp)
 
 
 @asynccontextmanager
@@ -201,10 +226,12 @@ async def run_scenario(
         await systems.wait_for_progress()
     log(f"stopped after {sum(source.changes for source in sources):,} changes")
     rows = await systems.wait_for_equality()
+    log(f"the SQL replica has the {await systems.wait_for_replica():,} filtered and masked rows")
     matches = [
         await _compare(cluster, f"replicate-{name}", environment) for name in systems.sources
     ]
-    assert matches == [len(source.tables) for source in sources], matches
+    erp, shop = (len(source.tables) for source in sources)
+    assert matches == [erp, 2 * shop], matches
     objects = await asyncio.to_thread(lake.check_for_private_values, systems.bucket)
     log(f"none of the bucket's {objects:,} objects holds an excluded or unhashed value")
-    log(f"all {sum(matches)} tables match their sources by checksum, with {rows:,} rows")
+    log(f"all {erp + shop} tables match their sources by checksum, with {rows:,} rows")

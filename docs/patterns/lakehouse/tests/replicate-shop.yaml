@@ -5,7 +5,8 @@ cases:
     trigger:
       replication: {table: orders, mode: replace, key: [id], columns: [[id, bigint], [name, text]], changes: false}
     answers:
-      read: [[{id: 7, name: Ada}]]
+      read: [[{id: 7, name: Ada, day: "2026-01-20"}]]
     expect:
       effects:
         - {step: write, target: write orders}
+        - {step: replica, target: write orders}

@@ -82,9 +82,9 @@ class Failover:
     def reading(self) -> Iterator[None]:
         """Surround a read to the end of the log, which passes all that finished loads have seen."""
         finished = [
-            (table, table.state.load)
+            (table, table.state.last_query)
             for table in self._tables
-            if table.state.passed_load < table.state.load <= table.state.settled
+            if table.state.passed_load < table.state.last_query <= table.state.settled
         ]
         yield
         if self._log.is_caught_up and (mark := self._log.checkpoint.stored["source"].get("mark")):
@@ -118,7 +118,7 @@ def _point(checkpoint: _Stored) -> _Stored:
 def _progress(table: Table, source: SourceTable, stored: Mapping[str, Any]) -> Mark | None:
     """Return the point before which exactly the table's submitted changes are, if it is known."""
     state, points = table.state, stored.get("points")
-    if not points or state.is_load_due or state.passed_load < state.load:
+    if not points or state.is_load_due or state.passed_load < state.last_query:
         return None
     point = next((each for each in points if table.name in each["tables"]), points[-1])
     mark: Mark | None = point["mark"]

@@ -196,7 +196,8 @@ class Table:
             self.require_load()
         else:
             order = {"scope": [column, values], "key_id": hasher.key_id if hasher else ""}
-            await self._submit(self.state, WriteMode.MERGE, order)
+            state = replace(self.state, cascade_read=self.state.submitted + 1)
+            await self._submit(state, WriteMode.MERGE, order)
 
     async def submit_changes(self, hasher: Hasher | None, read_at_ms: int) -> None:
         """Submit the buffered changes, or require a load if they cannot be merged."""

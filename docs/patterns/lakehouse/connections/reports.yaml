@@ -1,0 +1,2 @@
+connection: reports
+connector: sql
