@@ -222,7 +222,7 @@ class Player:
         for execution in {order.execution for order in self.stage.node.started}:
             ended = await self.stage.node.read("execution", execution)
             assert ended["state"] != "FAILED" or _EXPECTED.search(ended["error"]), ended["error"]
-        for letter in (await self.stage.node.read("dead_letters", ""))["items"]:
+        for letter in (await self.stage.node.read("deadletters"))["items"]:
             PLAYED["rows set aside"] += 1
             for part in ("table people", r"\bid\W+\d", "column (born|note)"):
                 assert re.search(part, letter["error"]), letter["error"]

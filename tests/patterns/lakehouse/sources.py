@@ -55,8 +55,10 @@ class Database:
                 _insert(table, [inserted]),
                 f"DELETE FROM {table} WHERE id = {deleted}",
                 f"UPDATE {table} SET id = {new_key} WHERE id = {moved}",
-                f"UPDATE {table} SET day = '2026-01-{self._random.randint(10, 20)}' "
-                f"WHERE id = {self._random.choice(ids)}",
+                (
+                    f"UPDATE {table} SET day = '2026-01-{self._random.randint(10, 20)}' "
+                    f"WHERE id = {self._random.choice(ids)}"
+                ),
                 # The same row changes again and again, so the order of its changes matters.
                 f"UPDATE {table} SET amount = amount + 0.0001{region} WHERE id = {ids[0]}",
             ]

@@ -8,7 +8,7 @@ WRITE = "{id: write, type: sql.write, connection: erp}"
 MASK = """{id: mask, type: map, merge: true, to: {card: '"hidden"'}}"""
 SEND = "{id: x, type: sql.insert, connection: erp, table: log}"
 WRONG = {
-    "{id: x, type: distinct, by: country}": "needs all rows",
+    "{id: x, type: sort, by: [country]}": "needs all rows",
     "{id: x, type: map, to: {a: a}, flatten: [lines]}": "does not declare",
     "{id: x, type: map, to: {a: a}, on_error: continue}": "pass unchanged",
     "{id: x, type: filter, if: at > $now()}": "at another time",
