@@ -12,7 +12,7 @@ from molecule.connectors.support.warehouses.replication import ReplicatedTable
 from molecule.model.document import Batch, DocumentRef
 from molecule.model.naming.shared_groups import shared_group
 from molecule.model.runtime import replicated_tables
-from molecule.model.runtime.replicated_tables import SourceState, TableState
+from molecule.model.runtime.replicated_tables import Destination, SourceState, TableState
 from molecule.sdk.testing.builders import make_call
 from molecule.sdk.testing.triggers import FakeCluster, FakeTriggerContext, TriggerIdle
 from tests.connectors.consuming import a_trigger
@@ -31,6 +31,9 @@ class Replica(FakeCluster):
         self.open, self.failures, self.orders = defaultdict(list), Counter(), Counter()
         self.failing, self.stuck = set(), set()
         self.clock_ms, self.destinations = 1_000_000, ()
+        self.takes_rows = False
+        self.while_waiting = []
+        """The statements to run during each of the trigger's next waits."""
 
     def take(self, submissions, group):
         super().take(submissions, group)
@@ -54,6 +57,8 @@ class Replica(FakeCluster):
             self, self.client, rounds=polls, dies_at=dies_at, clock_ms=self.clock_ms
         )
         context.destinations = self.destinations
+        if self.takes_rows:
+            context.destinations_of = _one_write
         with suppress(TriggerIdle):
             await a_trigger("sql.replicate", connection="db", **self.fields).run(context)
         self.clock_ms = context.clock_ms
@@ -114,13 +119,22 @@ class Replica(FakeCluster):
         rows = self.tables[write.table]
         for number, value in enumerate(values):
             row, old = (value["row"], value["old"]) if write.changes else (value, None)
+            if self.takes_rows and len(value) < len(write.columns):
+                row, old = None, value
             if old:
                 rows.pop(tuple(map(old.get, write.key)), None)
             if row:
                 rows.setdefault(tuple(map(row.get, write.key)) or number, {}).update(row)
 
 
+def _one_write(table):
+    shape = {"columns": table.columns, "key": table.key, "copies": {}}
+    return [Destination(step="write", place="", has_steps=False, definition=[], **shape)]
+
+
 class _Context(FakeTriggerContext):
     async def wait(self, seconds):
         await self.cluster.run_executions()
+        if self.cluster.while_waiting:
+            await self.cluster.run_sql(*self.cluster.while_waiting.pop(0))
         await super().wait(seconds)

@@ -70,6 +70,8 @@ class TableState(_Record):
     held: list[str] = field(default_factory=list)
     dropped_protected: list[str] = field(default_factory=list)
     """The columns that were excluded or hashed when the table lost them."""
+    protected_inputs: dict[str, list[str]] = field(default_factory=dict)
+    """For each generated column, the protected columns from which it is computed."""
     is_new: bool = False
     """Whether the table appeared after the first start, so that no review has covered it."""
     earlier_approvals: dict[str, int] = field(default_factory=dict)

@@ -5,11 +5,16 @@ The module is pure. Column values stay in PostgreSQL's text form.
 
 import struct
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 _UNIX_MS_OF_2000: Final = 946_684_800_000
-_NULL, _UNCHANGED = b"nu"
-_OPERATIONS: Final = {b"I": "insert", b"U": "update", b"D": "delete"}
+_TEXT, _NULL, _NEW = b"tnN"
+_LENGTH: Final = struct.Struct("!xI").unpack_from
+_RUN_BYTES: Final = 200
+ROW_OPERATIONS: Final = {ord("I"): "insert", ord("U"): "update", ord("D"): "delete"}
+"""The operations by the first byte of their messages."""
+OMITTED: Final = object()
+"""Stands for a value that the log lacks."""
 _IGNORED: Final = (b"O", b"Y")
 """Origin and type messages."""
 
@@ -63,14 +68,45 @@ class RowChange:
     new: Texts | None = None
 
 
+@dataclass(slots=True)
+class Run:
+    """Consecutive changes to one table in one transaction, as undecoded messages."""
+
+    relation: Relation
+    transaction: Begin
+    messages: list[bytes]
+    preceding: int = 0
+    """The number of earlier changes to the table in the transaction."""
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of the messages, with an allowance for the run itself."""
+        return _RUN_BYTES + sum(map(len, self.messages))
+
+    def slice(self, start: int, stop: int | None = None) -> "Run":
+        """Return some of the changes."""
+        messages = self.messages[start:stop]
+        return Run(self.relation, self.transaction, messages, self.preceding + start)
+
+    def after(self, position: list[int]) -> "Run | None":
+        """Return the changes that follow a commit LSN and a number in that transaction, if any."""
+        lsn = self.transaction.commit_lsn
+        if [lsn, self.preceding] >= position:
+            return self
+        if [lsn, self.preceding + len(self.messages)] <= position:
+            return None
+        return self.slice(position[1] - self.preceding)
+
+
 Message = Begin | Commit | Relation | RowChange
 
 
 def parse(data: bytes) -> list[Message]:
     """Return the content of one message. A truncation yields one change for each table."""
     kind = data[:1]
-    if kind in _OPERATIONS:
-        return [_row_change(_OPERATIONS[kind], data)]
+    if operation := ROW_OPERATIONS.get(data[0]):
+        old, new, _ = rows_of(data)
+        return [RowChange(operation, int.from_bytes(data[1:5]), _texts(old), _texts(new))]
     if kind == b"B":
         commit_lsn, microseconds, transaction_id = struct.unpack_from("!QqI", data, 1)
         return [Begin(commit_lsn, microseconds // 1000 + _UNIX_MS_OF_2000, transaction_id)]
@@ -86,30 +122,39 @@ def parse(data: bytes) -> list[Message]:
     raise ValueError(f"unknown pgoutput message type {kind!r}")
 
 
-def _row_change(operation: str, data: bytes) -> RowChange:
-    (oid,) = struct.unpack_from("!I", data, 1)
-    old, new, offset = None, None, 5
-    if data[offset] in b"KO":
-        old, offset = _tuple(data, offset + 1)
-    if operation != "delete":
-        new, offset = _tuple(data, offset + 1)
-    return RowChange(operation, oid, old, new)
+def rows_of(data: bytes) -> tuple[list[Any] | None, list[Any] | None, bool]:
+    """Return the cells of a change's old and new row, and whether any cell is `OMITTED`.
+
+    The other cells are bytes or None.
+    """
+    old, offset, has_omitted = None, 5, False
+    while offset < len(data):
+        is_new, count = data[offset] == _NEW, data[offset + 1] * 256 + data[offset + 2]
+        offset += 3
+        cells: list[Any] = [None] * count
+        for index in range(count):
+            if data[offset] == _TEXT:
+                start = offset + 5
+                offset = start + _LENGTH(data, offset)[0]
+                cells[index] = data[start:offset]
+            else:
+                if data[offset] != _NULL:
+                    cells[index], has_omitted = OMITTED, True
+                offset += 1
+        if is_new:
+            return old, cells, has_omitted
+        old = cells
+    return old, None, has_omitted
 
 
-def _tuple(data: bytes, offset: int) -> tuple[Texts, int]:
-    (count,) = struct.unpack_from("!H", data, offset)
-    offset += 2
-    texts: Texts = {}
-    for index in range(count):
-        kind = data[offset]
-        offset += 1
-        if kind == _NULL:
-            texts[index] = None
-        elif kind != _UNCHANGED:
-            start = offset + 4
-            offset = start + int.from_bytes(data[offset:start], "big")
-            texts[index] = data[start:offset].decode()
-    return texts, offset
+def _texts(cells: list[Any] | None) -> Texts | None:
+    if cells is None:
+        return None
+    return {
+        index: None if cell is None else cell.decode()
+        for index, cell in enumerate(cells)
+        if cell is not OMITTED
+    }
 
 
 def _relation(data: bytes) -> Relation:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from molecule.connectors.sql.cdc.pgoutput import Run
 from molecule.model.field_types import FieldTypes
 
 BATCH_BYTES: Final = 4 * 1024 * 1024
@@ -51,6 +52,8 @@ class Batch:
     after: Position
     types: Sequence[FieldTypes] = ()
     """The field types of each value."""
+    runs: Sequence[Run] = ()
+    """The changes in place of `values`, if the source was asked not to decode them."""
 
 
 def format_lsn(lsn: int) -> str:

@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.connectors.sql.cdc import catalog, polling
 from molecule.connectors.sql.cdc.changes import ChangeReader
 from molecule.connectors.sql.cdc.position import Batch, Position
+from molecule.connectors.sql.cdc.runs import RunReader
 from molecule.connectors.sql.cdc.session import Session, open_session, setup_error
 from molecule.connectors.sql.cdc.slot import START_AGAIN, Slot, other_database_error
 from molecule.connectors.sql.cdc.source_protocol import SourceSettings
@@ -43,7 +44,7 @@ class SlotSource:
         self._settings = settings
         self._warn = warn
         self._stream: Stream | None = None
-        self._reader: ChangeReader | None = None
+        self._reader: ChangeReader | RunReader | None = None
         self.is_caught_up = False
 
     async def start(self, now_ms: int) -> Position:
@@ -69,7 +70,7 @@ class SlotSource:
             slot = Slot(session, settings.slot)
             try:
                 self._stream, history = await open_stream(
-                    self._client, session, slot, settings.publication, position
+                    self._client, session, slot, settings, position
                 )
             except StreamUnavailable as reason:
                 self._warn(
@@ -78,7 +79,7 @@ class SlotSource:
                 return
         branch_lsn = history.branch_lsn(stored.get("timeline"))
         position = self.restore(stored | {"timeline": history.timeline})
-        self._reader = ChangeReader(position, settings.rows_max, self._warn, branch_lsn)
+        self._reader = self._new_reader(position, branch_lsn)
 
     async def read(self, now_ms: int) -> AsyncGenerator[Batch]:
         """Yield batches up to the current end of the log."""
@@ -115,13 +116,18 @@ class SlotSource:
         """Whether each read decodes the log again from the confirmed position."""
         return self._stream is None
 
+    def _new_reader(self, position: Position, branch_lsn: int | None) -> ChangeReader | RunReader:
+        if self._settings.yields_runs:
+            return RunReader(position, self._settings.rows_max, branch_lsn)
+        return ChangeReader(position, self._settings.rows_max, self._warn, branch_lsn)
+
     def _session(self) -> AbstractAsyncContextManager[Session]:
         return open_session(self._client, self._settings.timeout_s)
 
     async def _catch_up(self, now_ms: int) -> AsyncGenerator[Batch]:
         """Read the log. As a generator, this keeps cluster errors out of the session's block."""
         settings = self._settings
-        reader = self._reader or ChangeReader(self._position, settings.rows_max, self._warn)
+        reader = self._reader or self._new_reader(self._position, None)
         self.is_caught_up = False
         async with self._session() as session:
             await check_publication(session, settings, self._position)

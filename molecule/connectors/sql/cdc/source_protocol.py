@@ -35,6 +35,8 @@ class SourceSettings:
     slot: str = ""
     publication: str = ""
     """Chooses the tables on PostgreSQL."""
+    yields_runs: bool = False
+    """Whether PostgreSQL's changes stay undecoded."""
     includes: Callable[[str], bool] = lambda _table: True
     """Chooses the tables on MySQL and MariaDB, by `database.table`."""
     on_gap: Callable[[str, str], None] | None = None

@@ -10,6 +10,7 @@ from molecule.connectors.sql.cdc.position import Position, format_lsn
 from molecule.connectors.sql.cdc.replication_protocol import Page, ReplicationProtocol
 from molecule.connectors.sql.cdc.session import Session, quote, setup_error
 from molecule.connectors.sql.cdc.slot import Slot
+from molecule.connectors.sql.cdc.source_protocol import SourceSettings
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import transient_error
 
@@ -87,7 +88,7 @@ class Stream:
 
 
 async def open_stream(
-    client: Sql, session: Session, slot: Slot, publication: str, position: Position
+    client: Sql, session: Session, slot: Slot, settings: SourceSettings, position: Position
 ) -> tuple[Stream, timelines.History]:
     """Start streaming after a position. Raises `StreamUnavailable`."""
     import asyncpg
@@ -103,7 +104,7 @@ async def open_stream(
         while asyncio.get_running_loop().time() < deadline:
             await slot.verify(position)
             with suppress(asyncpg.ObjectInUseError):
-                return await _start(client, session, slot, publication, position)
+                return await _start(client, session, slot, settings, position)
             await asyncio.sleep(_BUSY_RETRY_S)
     raise setup_error(
         f"replication slot {slot.name} is in use by another client; find it by `active_pid` in "
@@ -113,11 +114,13 @@ async def open_stream(
 
 
 async def _start(
-    client: Sql, session: Session, slot: Slot, publication: str, position: Position
+    client: Sql, session: Session, slot: Slot, settings: SourceSettings, position: Position
 ) -> tuple[Stream, timelines.History]:
     connection = await _connect(client)
     try:
         await connection.execute(_SETTINGS)
+        if settings.yields_runs:  # Times in UTC are converted without a query.
+            await connection.execute("SET TimeZone = 'UTC'")
         if await slot.can_enable_failover():
             await connection.execute(f"ALTER_REPLICATION_SLOT {quote(slot.name)} (FAILOVER true)")
     except BaseException:
@@ -126,7 +129,7 @@ async def _start(
     protocol = ReplicationProtocol(connection)
     try:
         history = await timelines.read_history(protocol)
-        names = quote(publication).replace("'", "''")
+        names = quote(settings.publication).replace("'", "''")
         await protocol.start(
             f"START_REPLICATION SLOT {quote(slot.name)} LOGICAL {format_lsn(position.lsn)} "
             f"(proto_version '1', publication_names '{names}')"

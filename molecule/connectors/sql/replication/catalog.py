@@ -25,6 +25,7 @@ _POSTGRESQL: Final = """
         CASE
             WHEN parts.is_unlogged THEN 'it is unlogged'
             WHEN NOT i.indimmediate THEN 'its key is deferrable'
+            WHEN i.indkey[0:i.indnkeyatts - 1] && generated_numbers THEN 'its key is generated'
             WHEN parts.lacks_identity THEN 'it has no replica identity'
             WHEN row_security_active(c.oid) THEN 'it has row-level security'
             ELSE ''
@@ -37,7 +38,8 @@ _POSTGRESQL: Final = """
     LATERAL (
         SELECT array_agg(attname ORDER BY attnum) AS names,
             array_agg(attnum ORDER BY attnum) AS numbers,
-            array_agg(attname) FILTER (WHERE attgenerated <> '') AS generated,
+            array_agg(atttypid ORDER BY attnum) AS type_oids,
+            array_agg(attnum) FILTER (WHERE attgenerated <> '') AS generated_numbers,
             array_agg(CASE typtype
                 WHEN 'e' THEN 'text' WHEN 'd' THEN format_type(typbasetype, typtypmod)
                 ELSE format_type(atttypid, atttypmod)
@@ -66,6 +68,19 @@ _POSTGRESQL: Final = """
     ) parts
     WHERE relkind IN ('r', 'p') AND NOT relispartition AND names IS NOT NULL
         AND nspname !~ '^pg_' AND nspname <> 'information_schema'
+"""
+# The dependencies belong to the expression from version 15 on, and to the column before.
+_POSTGRESQL_GENERATED: Final = """
+    SELECT coalesce(CAST(pg_partition_root(adrelid) AS oid), adrelid), a.attname, ARRAY(
+        SELECT input.attname FROM pg_depend
+        JOIN pg_attribute input ON input.attrelid = refobjid AND input.attnum = refobjsubid
+        WHERE refclassid = CAST('pg_class' AS regclass) AND refobjid = adrelid
+            AND refobjsubid > 0 AND refobjsubid <> adnum AND (classid, objid, objsubid) IN (
+                (d.tableoid, d.oid, 0), (refclassid, adrelid, adnum)
+            )
+    )
+    FROM pg_attrdef d JOIN pg_attribute a ON a.attrelid = adrelid AND a.attnum = adnum
+    WHERE a.attgenerated <> ''
 """
 _MYSQL_TABLES: Final = """
     SELECT table_schema, table_name, table_type, create_time, @@global.server_id
@@ -121,7 +136,9 @@ class SourceTable:
     """The SQL type of each column in order, or "" if the values decide."""
     key: list[str] = field(default_factory=list)
     column_ids: dict[str, str] = field(default_factory=dict)
-    unlogged_columns: list[str] = field(default_factory=list)
+    type_oids: dict[str, int] = field(default_factory=dict)
+    generated: dict[str, set[str]] = field(default_factory=dict)
+    """The columns from which PostgreSQL computes each generated column."""
     oid: int = 0
     version: str = ""
     """Changes when the rows may have changed in a way that the log does not show."""
@@ -156,6 +173,10 @@ async def read_tables(client: Sql, includes: _Filter, timeout_s: float) -> list[
 
 def _postgresql(connection: "Connection", includes: _Filter) -> list[SourceTable]:
     connection.exec_driver_sql("SET LOCAL jit = off")  # Compiling takes longer than the query.
+    rows = connection.exec_driver_sql(_POSTGRESQL).all()
+    inputs: dict[tuple[int, str], set[str]] = {}
+    for oid, name, names in connection.exec_driver_sql(_POSTGRESQL_GENERATED):
+        inputs.setdefault((oid, name), set()).update(names)
     tables = (
         SourceTable(
             row.nspname,
@@ -168,12 +189,18 @@ def _postgresql(connection: "Connection", includes: _Filter) -> list[SourceTable
                 name: f"{row.oid}.{number}"
                 for name, number in zip(row.names, row.numbers, strict=True)
             },
-            unlogged_columns=row.generated or [],
+            type_oids=dict(zip(row.names, row.type_oids, strict=True)),
+            generated={
+                # The inputs of a column that was altered between the two queries are unknown.
+                name: inputs.get((row.oid, name), set(row.names))
+                for name, number in zip(row.names, row.numbers, strict=True)
+                if number in (row.generated_numbers or ())
+            },
             oid=row.oid,
             version=f"{row.version} {row.labels}",
             capture_obstacle=row.obstacle,
         )
-        for row in connection.exec_driver_sql(_POSTGRESQL)
+        for row in rows
     )
     return list(filter(includes, tables))
 

@@ -1,10 +1,13 @@
-"""Reduce the change events of one execution to the keys to remove and the current rows."""
+"""Read the keys to remove and the current rows from a work order.
+
+An order has them as compressed `pages` of columns, or has the events in `changes`.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from molecule.component.batches.list_builder import BATCH_ROWS
-from molecule.model.encoding.columns import Column
+from molecule.model.encoding.columns import Column, Kind
 from molecule.model.encoding.payload import encode_value
 from molecule.model.field_types import not_null
 from molecule.model.runtime.replicated_tables import TableState
@@ -12,8 +15,34 @@ from molecule.model.runtime.replicated_tables import TableState
 Page = Mapping[str, Column]
 
 
+def pack(operation: str, page: Page, count: int) -> dict[str, Any]:
+    """Return one of the `pages` of an order. Its columns enter a batch without being decoded."""
+    columns = [
+        [name, one.compressed, one.size_bytes, one.kind.value, one.declared, one.mixed]
+        for name, one in page.items()
+    ]
+    return {"op": operation, "count": count, "columns": columns}
+
+
+def count(order: Mapping[str, Any]) -> int:
+    """Return the number of changes in an order."""
+    return sum(page["count"] for page in order.get("pages", ())) + len(order.get("changes", ()))
+
+
 def pages(order: Mapping[str, Any], table: TableState) -> Iterator[tuple[str, Page]]:
     """Yield each page after its operation. A key occurs once, and a `delete` has only the key."""
+    return map(_unpack, order["pages"]) if "pages" in order else _of_events(order, table)
+
+
+def _unpack(packed: Mapping[str, Any]) -> tuple[str, Page]:
+    page = {}
+    for name, content, size_bytes, kind, declared, mixed in packed["columns"]:
+        page[name] = Column.from_compressed(content, size_bytes, Kind(kind), declared)
+        page[name].mixed = mixed
+    return packed["op"], page
+
+
+def _of_events(order: Mapping[str, Any], table: TableState) -> Iterator[tuple[str, Page]]:
     latest: dict[bytes, tuple[str, dict[str, Any], Sequence[str]]] = {}
     for event in order["changes"]:
         row = event["row"]

@@ -89,7 +89,7 @@ class SqlExtract(ListTraits):
             raise statement_error(_NOT_AN_ORDER)
         if order["number"] <= table.settled or table.is_load_due:
             return Reply((), "skipped, because a later execution has these rows")
-        if "changes" in order and "rows" in order:
+        if "pages" in order or ("changes" in order and "rows" in order):
             return await asyncio.to_thread(_changed_rows, order, table, builder)
         if "changes" in order:
             output = await asyncio.to_thread(_list_changes, order["changes"], builder)
@@ -101,7 +101,7 @@ def _changed_rows(order: Mapping[str, Any], table: TableState, builder: ListBuil
     output = RowOutput(builder, order["rows"])
     for page in changed_rows.pages(order, table):
         output.add(*page)
-    return output.reply(f"{len(order['changes'])} changes")
+    return output.reply(f"{changed_rows.count(order)} changes")
 
 
 def _list_changes(changes: list[Any], builder: ListBuilder) -> tuple[Any, ...]:

@@ -5,12 +5,15 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
-from dataclasses import asdict
+from dataclasses import asdict, dataclass, field
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc._binlog.position import split_gtids
+from molecule.connectors.sql.cdc.pgoutput import Run
 from molecule.connectors.sql.cdc.position import parse_lsn
+from molecule.connectors.sql.cdc.session import open_session
 from molecule.connectors.sql.cdc.source_protocol import CascadedRows
 from molecule.connectors.sql.cdc.sources import ChangeSource, SourceSettings, change_source
 from molecule.connectors.sql.connector import Sql
@@ -18,6 +21,7 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable
 from molecule.connectors.sql.replication.trigger.publication import Publication
 from molecule.connectors.sql.replication.trigger.settings import Settings
+from molecule.model.encoding.payload import encode_value
 from molecule.model.field_types import NOT_NULL, unnest
 
 _BATCH_ROWS: Final = 5_000
@@ -31,6 +35,27 @@ class Change(NamedTuple):
     event: dict[str, Any]
     json_nulls: Sequence[str] = ()
     """The columns of the new row that hold JSON's `null`."""
+
+
+@dataclass(slots=True)
+class Changes:
+    """Changes to one table: `runs` from PostgreSQL, and `events` from other databases."""
+
+    events: list[Change] = field(default_factory=list)
+    runs: list[Run] = field(default_factory=list)
+
+    def after(self, position: list[int]) -> "Changes":
+        """Return the changes that follow the one with this `order`."""
+        return Changes(
+            [change for change in self.events if change.order > position],
+            [rest for run in self.runs if (rest := run.after(position))],
+        )
+
+    def size_bytes(self) -> int:
+        """Return the size of the encoded changes."""
+        if self.events:
+            return len(encode_value([change.event for change in self.events]))
+        return sum(run.size_bytes for run in self.runs)
 
 
 class Checkpoint(NamedTuple):
@@ -68,10 +93,12 @@ class ChangeLog:
             includes=includes,
             on_gap=on_gap,
             on_cascade=on_cascade,
+            yields_runs=True,
         )
         self._source = change_source(client, chosen, context.report_warning)
         is_postgresql = isinstance(client.dialect, Postgresql)
         self.publication = Publication(client, name, settings.timeout_s) if is_postgresql else None
+        self.open_session = partial(open_session, client, settings.timeout_s)
         self.current_at_ms = 0
         """All changes that were committed before this time have been read."""
 
@@ -90,12 +117,19 @@ class ChangeLog:
             await self.publication.create()
         await self._source.open(self._source.restore(stored["source"]))
 
-    async def read(self, now_ms: int) -> AsyncGenerator[dict[str, list[Change]]]:
+    async def read(self, now_ms: int) -> AsyncGenerator[dict[str, Changes]]:
         """Yield batches of changes by qualified table name, up to the end of the log."""
         lsn, counts = self.checkpoint.stored["lsn"], Counter(self.checkpoint.stored["counts"])
         async with aclosing(self._source.read(now_ms)) as batches:
             async for batch in batches:
-                changes = defaultdict(list)
+                changes: dict[str, Changes] = defaultdict(Changes)
+                for run in batch.runs:
+                    if run.transaction.commit_lsn != lsn:
+                        lsn = run.transaction.commit_lsn
+                        counts.clear()
+                    run.preceding = counts.get(table := run.relation.name, 0)
+                    counts[table] = run.preceding + len(run.messages)
+                    changes[table].runs.append(run)
                 for event, types in zip(batch.values, batch.types, strict=True):
                     if (committed := parse_lsn(event["lsn"])) != lsn:
                         lsn = committed
@@ -103,7 +137,7 @@ class ChangeLog:
                     counts[event["table"]] += 1
                     order, row = [lsn, counts[event["table"]]], unnest(types.get("row", ""))
                     nulls = [name for name, declared in row.items() if declared in NOT_NULL]
-                    changes[event["table"]].append(Change(order, event, nulls))
+                    changes[event["table"]].events.append(Change(order, event, nulls))
                 yield changes
                 stored = {"source": asdict(batch.after), "lsn": lsn, "counts": dict(counts)}
                 self.checkpoint = Checkpoint(self.checkpoint.batches + 1, stored)

@@ -118,7 +118,10 @@ class Replicator:
     async def _poll(self) -> None:
         now_ms = self._context.now_ms()
         for table in self._tables:
+            was_busy = table.open
             await table.observe()
+            if was_busy and not table.open and table.buffered_bytes:
+                self._log_due_ms = now_ms
         if self._log is not None and now_ms >= self._log_due_ms:
             with self._failover.reading() if self._failover else nullcontext():
                 await self._capture(self._log, now_ms)
@@ -138,34 +141,49 @@ class Replicator:
         The first changes after a load therefore include all that the load has seen, and no row
         returns to an older value.
         """
-        tables = self._tables
+        tables, behind = self._tables, set[Table]()
         async with aclosing(log.read(now_ms)) as batches:
             async for batch in batches:
                 if sum(table.buffered_bytes for table in tables) >= _BUFFER_BYTES_MAX:
-                    await self._relieve_buffers(log)
+                    behind |= await self._relieve_buffers(log)
                 for name in batch.keys() & tables.captured.keys():
                     for table in tables.captured[name]:
                         table.buffer(batch[name], log.checkpoint)
-        self._log_due_ms = now_ms + (self._settings.every_ms if log.is_caught_up else 0)
+        is_current = log.is_caught_up and not behind
+        self._log_due_ms = now_ms + (self._settings.every_ms if is_current else 0)
         await self._refresh()
         for table in chain(*tables.captured.values()):
             is_idle = not table.open and not table.state.is_load_due
             if table.buffered_bytes:
-                if is_idle or now_ms - table.buffered_at_ms >= _BUFFER_MS_MAX:
-                    await table.submit_changes(tables.hasher, log.current_at_ms)
+                if is_idle or table in behind or now_ms - table.buffered_at_ms >= _BUFFER_MS_MAX:
+                    await self._submit_changes(table, log)
             elif is_idle and table not in self._cascades:
                 table.current_at_ms = max(table.current_at_ms, log.current_at_ms)
             if table in self._cascades and not table.buffered_bytes:
                 await self._cascades.submit(table, log, tables.hasher)
 
-    async def _relieve_buffers(self, log: ChangeLog) -> None:
-        """Queue the changes of the tables that have the most."""
+    async def _relieve_buffers(self, log: ChangeLog) -> set[Table]:
+        """Queue the changes of the tables that have the most, and return those tables."""
         await self._refresh()
+        relieved = set()
         while sum(table.buffered_bytes for table in self._tables) >= _BUFFER_BYTES_MAX / 2:
             table = max(self._tables, key=lambda table: table.buffered_bytes)
+            relieved.add(table)
             await table.observe()
-            await table.submit_changes(self._tables.hasher, log.current_at_ms)
+            if not await self._submit_changes(table, log):
+                await self._commit()
+                await self._context.wait(_BUSY_POLL_MS / 1000)
         await self._commit()
+        return relieved
+
+    async def _submit_changes(self, table: Table, log: ChangeLog) -> bool:
+        """Return whether the table's buffer could be emptied."""
+        while table.buffered_bytes:
+            if table.needs_pause or not await table.submit_changes(self._tables.hasher, log):
+                return False
+            if table.buffered_bytes:
+                await table.observe()
+        return True
 
     def _on_gap(self, name: str, reason: str) -> None:
         for table in self._tables.captured.get(name, ()):
@@ -190,7 +208,7 @@ class Replicator:
             and now_ms - table.state.loaded_at_ms < _SLOW_LOAD_MS
         )
         may_start = any(loads[table.state.step] < _LOADS_MAX for table, _ in self._due(now_ms))
-        if may_start and self._refreshed_at_ms < now_ms:
+        if may_start:
             await self._refresh()
         for table, plan in self._due(now_ms):
             if table.state.is_load_due or plan.method is Method.FULL:

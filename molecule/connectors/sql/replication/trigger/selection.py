@@ -95,6 +95,14 @@ class Selection:
         held = {*known.held, *doubtful.difference(hashed)}
         if self.holds_new_columns and (others is not None or known.source_columns):
             held |= added
+        clear = table.columns.keys() - {*excluded, *hashed, *held}
+        inputs = {
+            name: sorted(used - clear) if name not in (*excluded, *hashed) else []
+            for name, used in table.generated.items()
+        }
+        held |= {
+            name for name in inputs if set(inputs[name]) - _reviewed_inputs(table, known, name)
+        }
         return replace(
             known,
             source_columns=table.columns,
@@ -102,6 +110,7 @@ class Selection:
             excluded=excluded,
             hashed=hashed,
             is_new=is_new,
+            protected_inputs=inputs,
             dropped_protected=sorted(once_protected - table.columns.keys()),
             held=[name for name in table.columns if name in held and name not in excluded],
         )
@@ -109,6 +118,13 @@ class Selection:
 
 def _protected(state: TableState) -> set[str]:
     return {*state.excluded, *state.hashed, *state.held}
+
+
+def _reviewed_inputs(table: SourceTable, known: TableState, name: str) -> set[str]:
+    """Return the protected inputs with which a generated column is already held or replicated."""
+    if known.column_ids.get(name) != table.column_ids[name]:
+        return set()
+    return set(known.protected_inputs.get(name, _protected(known)))
 
 
 def _possibly_renamed(table: SourceTable, known: TableState, added: set[str]) -> set[str]:

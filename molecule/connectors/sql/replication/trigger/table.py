@@ -16,15 +16,22 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.connectors.sql.cdc.large_columns import Busy
 from molecule.connectors.sql.replication.hashing import Hasher
-from molecule.connectors.sql.replication.trigger.change_log import Change, Checkpoint
+from molecule.connectors.sql.replication.trigger.change_log import (
+    Change,
+    ChangeLog,
+    Changes,
+    Checkpoint,
+)
 from molecule.connectors.sql.replication.trigger.plans import Plan
+from molecule.connectors.sql.replication.trigger.run_orders import RunOrders
 from molecule.connectors.sql.replication.trigger.settings import Method
 from molecule.connectors.sql.replication.trigger.stored_group import StoredGroup
+from molecule.connectors.sql.replication.trigger.whole_rows import NeedsLoad
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.model.document import Document
-from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import replicated_tables
@@ -36,6 +43,9 @@ _RETRY_MS_MAX: Final = 15 * 60_000
 _WAIT_WARNING_MS: Final = 60_000
 _OPEN_MAX: Final = 100
 """A table with this many waiting executions is loaded again instead."""
+_OPEN_SLOW: Final = 50
+"""With this many, the log waits for the table for as long as its executions keep succeeding."""
+_STUCK_MS: Final = 5 * 60_000
 _ROW_OPERATIONS: Final = frozenset({"insert", "update", "delete"})
 
 
@@ -58,7 +68,9 @@ class Table:
         """The transactions that a due load waits for, or None until it is about to start."""
         self._warn_at_ms = 0
         self._approvals: dict[str, int] = {}
-        self._changes: list[Change] = []
+        self._changes = Changes()
+        self._busy_since_ms = 0
+        self._succeeded_at_ms: int | None = None
         self.buffered_bytes = self.buffered_at_ms = 0
         self.checkpoint: Checkpoint | None = None
         """The position before the buffered changes."""
@@ -161,21 +173,31 @@ class Table:
             )
         elif settled > state.settled:
             self._set(phase=Phase.REPLICATING, error="")
+            self._succeeded_at_ms = self._context.now_ms()
             # If loads succeed and changes fail, the delay between loads must keep growing.
             if settled > state.load or (self.plan and self.plan.method is Method.FULL):
                 self._set(failures=0)
             if not self.open:
                 self.current_at_ms = max(self.current_at_ms, state.read_at_ms)
 
-    def buffer(self, changes: list[Change], before: Checkpoint) -> None:
+    @property
+    def needs_pause(self) -> bool:
+        """Whether the target works, but so slowly that further changes should stay in the log."""
+        if self.open < _OPEN_SLOW or self.state.is_load_due or self._succeeded_at_ms is None:
+            return False
+        return self._context.now_ms() - self._succeeded_at_ms < _STUCK_MS
+
+    def buffer(self, changes: Changes, before: Checkpoint) -> None:
         """Keep the changes that no execution and no load has."""
         if self.state.is_load_due and self.writers is None:
             return
-        if changes := [change for change in changes if change.order > self.state.last_change]:
-            if not self._changes:
+        changes = changes.after(self.state.last_change)
+        if size_bytes := changes.size_bytes():
+            if not self.buffered_bytes:
                 self.checkpoint, self.buffered_at_ms = before, self._context.now_ms()
-            self._changes += changes
-            self.buffered_bytes += len(encode_value([change.event for change in changes]))
+            self._changes.events += changes.events
+            self._changes.runs += changes.runs
+            self.buffered_bytes += size_bytes
 
     async def submit_read(self, plan: Plan, hasher: Hasher | None) -> None:
         """Submit the load that is due, or else a read from the cursor on."""
@@ -199,16 +221,46 @@ class Table:
             state = replace(self.state, cascade_read=self.state.submitted + 1)
             await self._submit(state, WriteMode.MERGE, order)
 
-    async def submit_changes(self, hasher: Hasher | None, read_at_ms: int) -> None:
-        """Submit the buffered changes, or require a load if they cannot be merged."""
+    async def submit_changes(self, hasher: Hasher | None, log: ChangeLog) -> bool:
+        """Submit one execution of buffered changes, or require a load if they cannot be merged.
+
+        Returns False if the changes must wait, because their rows cannot be read at the moment.
+        """
+        if not self.buffered_bytes:
+            return True
+        if self.plan is None or self.state.is_load_due or self.open >= _OPEN_MAX:
+            self.require_load()
+        elif self._changes.runs:
+            orders = RunOrders(log.open_session, self.plan, self.state, hasher)
+            try:
+                await self._submit_runs(orders, log.current_at_ms)
+            except NeedsLoad:
+                self.require_load()
+            except Busy:
+                self._busy_since_ms = self._busy_since_ms or self._context.now_ms()
+                if self._context.now_ms() - self._busy_since_ms < _STUCK_MS:
+                    return False
+                self.require_load()
+        else:
+            await self._submit_events(hasher, log.current_at_ms)
+        return True
+
+    async def _submit_runs(self, orders: RunOrders, read_at_ms: int) -> None:
+        order, last = await orders.first(self._changes.runs)
+        self._changes, self._busy_since_ms = self._changes.after(last), 0
+        self.buffered_bytes = self._changes.size_bytes()
+        state = replace(self.state, last_change=last)
+        if not self.buffered_bytes:
+            state, self.checkpoint = replace(state, read_at_ms=read_at_ms), None
+        await self._submit(state, WriteMode.MERGE, order)
+
+    async def _submit_events(self, hasher: Hasher | None, read_at_ms: int) -> None:
         state, changes = self.state, self._take_changes()
-        if not changes:
-            return
         columns = state.columns
         events = [_outgoing(change, state, columns, hasher) for change in changes]
         needs_rows = self.plan is not None and self.plan.destination is not None
         is_whole = all(one and not (needs_rows and one["unchanged"]) for one in events)
-        if state.is_load_due or self.open >= _OPEN_MAX or not is_whole:
+        if not is_whole:
             self.require_load()
             return
         state = replace(state, last_change=changes[-1].order, read_at_ms=read_at_ms)
@@ -269,8 +321,8 @@ class Table:
             self.require_load()
 
     def _take_changes(self) -> list[Change]:
-        changes, self._changes = self._changes, []
-        self.buffered_bytes, self.checkpoint = 0, None
+        changes, self._changes = self._changes.events, Changes()
+        self.buffered_bytes, self._busy_since_ms, self.checkpoint = 0, 0, None
         return changes
 
     def _set(self, **fields: Any) -> None:

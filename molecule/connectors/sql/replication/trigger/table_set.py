@@ -153,13 +153,6 @@ class TableSet:
         selection, before = self._selection, table.state
         if self._unmatched and not before.source_columns:
             selection = replace(selection, holds_new_columns=True)
-        if self._settings.method is Method.CDC:
-            for name in source.unlogged_columns:
-                del source.columns[name]
-                if not before.source_columns:
-                    self._context.report_warning(
-                        f"{table.name}.{name} is left out, because the log lacks generated columns"
-                    )
         state = await table.release_approved(selection.classify(source, before, known, protected))
         columns = state.columns
         table.state = replace(
@@ -170,8 +163,8 @@ class TableSet:
         )
         if held := [name for name in state.held if name not in before.held]:
             self._context.report_warning(
-                f"table {table.name} has new or renamed columns that are held: {', '.join(held)}; "
-                "add them to `exclude`, or run `molecule replication approve`"
+                f"table {table.name} has new, renamed or generated columns that are held: "
+                f"{', '.join(held)}; add them to `exclude`, or run `molecule replication approve`"
             )
         for name in sorted(columns.keys() - before.source_columns.keys() - set(state.hashed)):
             if name.lower() in protected:
