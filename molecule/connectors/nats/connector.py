@@ -18,7 +18,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
-from molecule.connectors.nats.nkeys import read_login
+from molecule.connectors.nats.nkeys import login_options
 from molecule.connectors.support import brokers
 from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import (
@@ -103,7 +103,6 @@ class Nats:
         self._connecting = asyncio.Lock()
         self._client: Client | None = None
         self._pending: set[_PendingPublish] = set()
-        self._public_nkey: str | None = None
         self._liveness = LivenessCheck()
         self.consumers = 0
         self.stream_infos: dict[str, SingleFlight[StreamInfo]] = defaultdict(SingleFlight)
@@ -127,12 +126,7 @@ class Nats:
         )
         secret = self._credential(reference) if reference else ""
         if credentials := self._settings.optional_text("credentials"):
-            login = read_login(self._credential(credentials))
-            self._public_nkey = login.public_key
-            self._login = {
-                "signature_cb": login.sign,
-                "user_jwt_cb": (lambda: login.jwt) if login.jwt else None,
-            }
+            self._login = login_options(self._credential(credentials))
         elif user is not None:
             self._login = {"user": user, "password": secret}
         elif secret:
@@ -215,8 +209,6 @@ class Nats:
 
         client, failures = Client(), []
         setattr(client, _MESSAGE_CLASS_ATTRIBUTE, _message_class())
-        # The library has no argument for a key that it does not load itself.
-        client._public_nkey = self._public_nkey  # noqa: SLF001
 
         async def on_error(error: Exception) -> None:
             failures.append(error)
