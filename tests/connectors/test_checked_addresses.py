@@ -77,6 +77,11 @@ async def test_the_client_uses_the_one_lookup_that_was_checked(target, tmp_path,
         lookups.append(host)
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port or 0))]
 
+    def blocking_getaddrinfo(host, *args, resolve=socket.getaddrinfo, **options):
+        if host == "localhost":
+            lookups.append(host)
+        return resolve(host, *args, **options)
+
     async def connect(*hosts):
         def credential(reference):
             return secrets[reference]
@@ -91,6 +96,7 @@ async def test_the_client_uses_the_one_lookup_that_was_checked(target, tmp_path,
 
     async with target(tmp_path) as (type_, fields, secrets):
         monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", getaddrinfo)
+        monkeypatch.setattr(socket, "getaddrinfo", blocking_getaddrinfo)
         await connect("localhost", "127.0.0.1")
         assert lookups == ["localhost"]
         with pytest.raises(StepError, match="outbound allow list of prod") as raised:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
@@ -122,14 +123,19 @@ async def test_nothing_leaves_once_the_fence_is_down(client: Mqtt) -> None:
         await performed(client, publish("open/fenced"), {}, fence=Fence(down=True))
 
 
-async def test_a_certificate_is_checked(server: Server) -> None:
+async def test_a_certificate_is_checked(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     url = f'"mqtts://tester@127.0.0.1:{server.tls_port}"'
     ca = f'"{server.folder}/ca.pem"'
     async with an_mqtt(server, url=url, tls="verify", ca=ca) as client:
         await performed(client, publish("open/sealed"), {})
+    sockets, handshake = [], ssl.SSLSocket.do_handshake
+    monkeypatch.setattr(
+        ssl.SSLSocket, "do_handshake", lambda self: sockets.append(self) or handshake(self)
+    )
     async with an_mqtt(server, url=url, tls="verify") as client:
         error = await refusal(client, publish("open/sealed"))
         assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "certificate")
+    assert {each.fileno() for each in sockets} == {-1}
 
 
 async def test_a_lost_answer_leaves_it_unknown_and_the_receiver_knows_it_again(
