@@ -26,6 +26,8 @@ MOVED: dict[str, str] = {
     "scratch_files": "support.scratch_files",
     "shared_cluster_time": "support.shared_cluster_time",
     "shared_config": "support.shared_config",
+    "definition.process.checks.replication_checks": "definition.process.replication.checks",
+    "worker.services.table_comparisons": "worker.services.replication.comparisons",
     "tls_client": "support.tls_client",
     "triggers.brokers.amqp": "connectors.amqp.trigger",
     "triggers.brokers.kafka": "connectors.kafka.trigger",

@@ -37,6 +37,9 @@ export function ReplicatedTables(path: Scope) {
             rowKey={({ table }) => table}
             columns={[
               { header: "Table", cell: ({ table }) => table },
+              ...(new Set(tables.map(({ step }) => step).filter(Boolean)).size > 1
+                ? [{ header: "Write step", cell: ({ step }: ReplicatedTable) => step }]
+                : []),
               {
                 header: "State",
                 cell: ({ state }) => (

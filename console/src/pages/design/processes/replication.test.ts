@@ -4,7 +4,7 @@ import type { ReplicatedTable } from "./replication";
 
 function table(name: string, fields: Partial<ReplicatedTable> = {}): ReplicatedTable {
   const healthy = { lag_ms: 0, rows_set_aside: 0, held_columns: [], execution: "", error: "" };
-  return { table: name, state: "replicating", note: "", ...healthy, ...fields };
+  return { table: name, state: "replicating", step: "", note: "", ...healthy, ...fields };
 }
 
 const tables = [
