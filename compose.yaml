@@ -9,7 +9,6 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  tmpfs: [/tmp]
   restart: on-failure
   stop_grace_period: 60s
   depends_on:
@@ -34,15 +33,15 @@ services:
     <<: *node
     command: [serve, --config, /cluster/files/n1/node.yaml]
     ports: ["127.0.0.1:7443:7443"]
-    volumes: ["files:/cluster:ro", "n1:/var/lib/molecule"]
+    volumes: ["files:/cluster:ro", "n1:/var/lib/molecule", /tmp]
   n2:
     <<: *node
     command: [serve, --config, /cluster/files/n2/node.yaml]
-    volumes: ["files:/cluster:ro", "n2:/var/lib/molecule"]
+    volumes: ["files:/cluster:ro", "n2:/var/lib/molecule", /tmp]
   n3:
     <<: *node
     command: [serve, --config, /cluster/files/n3/node.yaml]
-    volumes: ["files:/cluster:ro", "n3:/var/lib/molecule"]
+    volumes: ["files:/cluster:ro", "n3:/var/lib/molecule", /tmp]
 
 volumes:
   files:

@@ -23,6 +23,7 @@ from molecule.component.contract import (
     StepContext,
     Table,
 )
+from molecule.component.list_traits import ListTraits
 from molecule.component.registry import connector, operation, step, trigger
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec
@@ -140,6 +141,7 @@ __all__ = [
     "Intake",
     "InvalidConfig",
     "ListStep",
+    "ListTraits",
     "Message",
     "MoleculeError",
     "Names",

@@ -40,6 +40,7 @@ class HeapUpkeep:
 async def during(main: Awaitable[_Result]) -> _Result:
     """Await a process's main function, and release unused memory once a minute meanwhile."""
     loop, upkeep = asyncio.get_running_loop(), HeapUpkeep()
+    timer: asyncio.TimerHandle
 
     def release() -> None:
         nonlocal timer

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from typing import Any, Final
 
 from molecule import sdk
-from molecule.component.list_traits import ListTraits
 from molecule.connectors.singer.connector import Singer
 from molecule.connectors.singer.schemas import SchemaBuilder
 from molecule.sdk import programs
@@ -68,7 +67,7 @@ _INTEGER_WARNING: Final = (
         ),
     ),
 )
-class Write(programs.JointOperation, ListTraits):
+class Write(programs.JointOperation, sdk.ListTraits):
     """Succeeds only after the target has exited with status 0."""
 
     effect = sdk.Effect.ONCE

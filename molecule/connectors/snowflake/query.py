@@ -4,7 +4,6 @@ from functools import partial
 from typing import Any, Final
 
 from molecule import sdk
-from molecule.component.list_traits import ListTraits
 from molecule.connectors.snowflake.connector import Snowflake
 from molecule.connectors.snowflake.statement import parse_statement
 from molecule.sdk import drivers, warehouses
@@ -45,7 +44,7 @@ _SUMMARY_LENGTH: Final = 120
         ),
     ),
 )
-class SnowflakeQuery(ListTraits):
+class SnowflakeQuery(sdk.ListTraits):
     """Sends the parameters apart from the statement, and reads the result in chunks."""
 
     effect = sdk.Effect.PURE
