@@ -13,8 +13,10 @@ from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.support.warehouses import survey
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
+from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import StepError
 from molecule.sdk import testing
+from tests.connectors.mariadb_server import IS_MYSQL
 from tests.connectors.sql.test_sql_batches import database, rows, target  # noqa: F401
 from tests.fakes.loads import SECRETS, Load
 
@@ -71,6 +73,10 @@ async def _db(target):  # noqa: F811 - a fixture
     await replica.client.open()
     yield replica
     await replica.client.close()
+
+
+def only(*kinds):
+    return pytest.mark.parametrize("database", kinds, indirect=True)
 
 
 def row(key, s="a", n=0):
@@ -216,9 +222,8 @@ async def test_columns_without_a_declared_type_widen(db):
     assert await db.stored() == [(1, 1), (2, 1.5)]
 
 
+@only("postgres", "mariadb")
 async def test_values_that_do_not_fit_are_never_cut(db):
-    if db.kind == "sqlite":
-        pytest.skip("SQLite has no limits")
     await db.run("CREATE TABLE r (id integer, s varchar(3), n smallint, d numeric(3,1), day date)")
     unfit = [("s", "abc "), ("n", 40_000), ("d", "1.25"), ("day", "2026-02-30")]
     unfit += [("s", "a\0")] * (db.kind == "postgres")
@@ -259,9 +264,8 @@ async def test_a_numbered_column_never_replaces_the_key_zero(db):
     assert await db.stored() == [(0, "a", 0), (5, "a", 0)][is_mysql:]
 
 
+@only("postgres")
 async def test_views_triggers_and_deferred_constraints_of_postgresql(db):
-    if db.kind != "postgres":
-        pytest.skip("for PostgreSQL")
     await db.reload([row(1)])
     await db.run(
         "CREATE VIEW v AS SELECT * FROM r",
@@ -279,9 +283,8 @@ async def test_views_triggers_and_deferred_constraints_of_postgresql(db):
 
 
 @pytest.mark.parametrize("count", [2, 1_001])
+@only("postgres")
 async def test_other_writes_name_the_column_with_nul_and_a_fix_that_works(target, count):  # noqa: F811
-    if "postgres" not in target.settings:
-        pytest.skip("for PostgreSQL")
     given = [row(n, "a\0b" if n == 1 else r"\u0000") for n in range(count)]
     write = "type: sql.upsert, table: t, match: id, on_error: dead_letter"
     ((_, _, error),) = (await target.load(write, given).outcome()).dead_letters
@@ -306,3 +309,11 @@ async def test_a_long_replacement_is_repeated_after_an_interruption(target, monk
     outcome = await target.load(write, rows([700]), limits=Limits(batch_rows=400)).outcome()
     assert [letter[0].value["id"] for letter in outcome.dead_letters] == [700]
     assert await target.ids() == [n for n in range(1_500) if n != 700]
+
+
+async def test_a_long_number_in_json_is_kept_or_refused(db):
+    numbers = ["0.1234567890123456789012", str(2**64 - 1)]
+    given = [{"id": at, "j": [ExactNumber(one)]} for at, one in enumerate(numbers)]
+    rounds = IS_MYSQL and db.kind == "mysql"
+    assert list(await db.reload(given, {"id": "integer", "j": "jsonb"})) == [0] * rounds
+    assert [text for _, text in await db.stored()] == [f"[{one}]" for one in numbers[rounds:]]

@@ -73,6 +73,9 @@ async def test_postgresql_keeps_its_types_and_values(postgresql, db):
     forms = [form for form in POSTGRESQL if not form[1].endswith(UNFIT[db.kind])]
     if db.kind == "sqlite":  # It would round a JSON value that is only a long number.
         forms.remove(("jsonb", f"'{test_sql_values_postgresql.LONG}'"))
+    if db.kind == "mysql" and mariadb_server.IS_MYSQL:
+        long = test_sql_values_postgresql.LONG
+        forms = [form for form in forms if form[0] != "jsonb" or long not in form[1]]
     await copy(postgresql, db, forms)
     if db.kind == "postgres":
         built_in = [at for at, form in enumerate(forms) if not form[0].startswith(USER_TYPES)]

@@ -17,6 +17,7 @@ from molecule.connectors.sql.batches.write_counts import WriteCounts
 from molecule.connectors.sql.dialects.base import row_error
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.mysql.errors import error_number
+from molecule.connectors.sql.dialects.mysql.values import is_rounded_as_json
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.target import omitted_flag, table_error
@@ -43,6 +44,9 @@ _DISCARDED: Final = "a trigger, rule or policy of the table has discarded the ro
 _RENUMBERED: Final = (
     "the server would replace 0 with the next number; remove AUTO_INCREMENT from the column, or "
     "add NO_AUTO_VALUE_ON_ZERO to the server's sql_mode"
+)
+_ROUNDED_JSON: Final = (
+    "MySQL would round a number in this JSON value; use a LONGTEXT column, or set `rounding: allow`"
 )
 _COLLIDES: Final = (
     "the column's collation takes this key for that of another row; give the column a binary "
@@ -114,9 +118,8 @@ class RowSender:
     async def upsert(self, batch: Any) -> None:
         """Update or insert rows."""
         rows = await self._fit(batch, self.columns)
-        for name in filter(rows.columns.__contains__, self.renumbered):
-            if zeros := [at for at, value in enumerate(rows.columns[name].values) if value == 0]:
-                raise refuse_rows(dict.fromkeys(zeros, data_error(_RENUMBERED, field=name)))
+        if isinstance(self.write.writer.dialect, Mysql):
+            await tables.computed(rows.count, partial(self._check_for_mysql, rows))
         writer = replace(self.write.writer, counts=WriteCounts())
         await writer.write(rows, self.key)
         receipt = writer.receipt(rows.count)
@@ -125,6 +128,17 @@ class RowSender:
         if self.collated and not all(are_stored := await self.are_stored(batch)):
             error = data_error(_COLLIDES, field=self.collated[0])
             raise refuse_rows({at: error for at, is_own in enumerate(are_stored) if not is_own})
+
+    def _check_for_mysql(self, rows: TableRows) -> None:
+        """Refuse the values that even a strict server would change without an error."""
+        for name in filter(rows.columns.__contains__, self.renumbered):
+            if zeros := [at for at, value in enumerate(rows.columns[name].values) if value == 0]:
+                raise refuse_rows(dict.fromkeys(zeros, data_error(_RENUMBERED, field=name)))
+        for name, column in rows.columns.items():
+            if self.write.writer.columns[name] == "json" and self.write.rounding == "fail":
+                texts = enumerate(column.values)
+                if long := [at for at, text in texts if text and is_rounded_as_json(text)]:
+                    raise refuse_rows(dict.fromkeys(long, data_error(_ROUNDED_JSON, field=name)))
 
     async def delete(self, batch: Any) -> None:
         """Delete the rows that have these keys."""

@@ -9,7 +9,7 @@ import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import Dialect, split_table_name
 from molecule.connectors.sql.schema.table_editor import TableEditor
@@ -96,7 +96,7 @@ def _blocked(table: str, change: str, dependent: str) -> Exception:
 
 async def postgresql_dependents(editor: TableEditor) -> dict[str, str]:
     """Return a view, trigger or policy for each column that has one."""
-    rows = await editor.connection.exec_driver_sql(_POSTGRESQL_DEPENDENTS, (editor.target,))
+    rows: Any = await editor.connection.exec_driver_sql(_POSTGRESQL_DEPENDENTS, (editor.target,))
     return {row[0]: row[1] for row in rows}
 
 
@@ -120,7 +120,8 @@ async def alter_postgresql(editor: TableEditor, change: Reshaping) -> None:
 async def rebuild_sqlite(editor: TableEditor, change: Reshaping) -> None:
     """Create the emptied table again in the reload's transaction, with its indexes and triggers."""
     run = editor.connection.exec_driver_sql
-    (table, _), *dependents = (await run(_SQLITE_DEFINITIONS, (editor.table,))).all()
+    definitions: Any = await run(_SQLITE_DEFINITIONS, (editor.table,))
+    (table, _), *dependents = definitions
     kept = []
     for statement, name in dependents:
         indexed = await run("SELECT name FROM pragma_index_info(?)", (name,))

@@ -69,12 +69,12 @@ async def read_structure(dialect: Dialect, connection: "AsyncConnection", table:
     if not columns:
         return Structure()
     editor, collated, renumbered = EDITORS[type(dialect)](connection, table), [], []
-    rows: Sequence[Any]
+    rows: list[Any]
     if isinstance(dialect, Postgresql):
-        rows = (await run(_POSTGRESQL, (editor.target,))).all()
+        rows = list(await run(_POSTGRESQL, (editor.target,)))
         declared = {name: type_.label for name, type_ in columns.items()}
     elif isinstance(dialect, Sqlite):
-        rows = (await run(_SQLITE, (table,))).all()
+        rows = list(await run(_SQLITE, (table,)))
         declared = {name: columns.get(name, "").replace("JSON", "text") for name, _, _ in rows}
     else:
         shown = (await run(f"SHOW FULL COLUMNS FROM {editor.target}")).mappings().all()

@@ -5,8 +5,10 @@ whose name starts with a letter. Each value is therefore converted to its column
 """
 
 import datetime as dt
+import json
 import re
 import struct
+from decimal import Decimal
 from typing import Any, Final
 
 from molecule.connectors.sql import time_rules
@@ -24,6 +26,8 @@ _DECIMAL_TYPES: Final = frozenset({"decimal", "numeric"})
 _FLOAT_TYPES: Final = frozenset({"float", "double"})
 _BINARY_TYPE: Final = re.compile("blob|binary|geom|point|linestring|polygon|vector")
 _DAY_OF_TIMESTAMP: Final = re.compile(r"(\d{4}-\d\d-\d\d)[T ]\d\d:[\d:.]+(?:Z|[+-][\d:]{2,5})?")
+_LONG_NUMBER: Final = re.compile(r"[\d.]{16}|\d[eE][-+]?\d{3}")
+_JSON_INTEGERS: Final = range(-(2**63), 2**64)
 _TIMESTAMP_TYPES: Final = frozenset({"datetime", "timestamp"})
 
 
@@ -52,6 +56,16 @@ def column_value(name: str, value: Any, declared: str) -> Any:
     if kind == "date" and (day := _DAY_OF_TIMESTAMP.fullmatch(str(value))):
         return day[1]
     return str(value)
+
+
+def is_rounded_as_json(text: str) -> bool:
+    """Return whether JSON text has a number that MySQL's 64-bit types cannot hold."""
+    floats: list[str] = []
+    integers: list[str] = []
+    if _LONG_NUMBER.search(text):
+        json.loads(text, parse_float=floats.append, parse_int=integers.append)
+    floats += [one for one in integers if int(Decimal(one)) not in _JSON_INTEGERS]
+    return any(Decimal(repr(float(one))) != Decimal(one) for one in floats)
 
 
 def is_printed_rounded(declared: str) -> bool:
