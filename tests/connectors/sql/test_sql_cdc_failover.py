@@ -12,7 +12,7 @@ from molecule.cli.client.polling import poll_until
 from molecule.connectors.sql.replication.trigger import change_log, table_set
 from molecule.model.errors import StepError
 from molecule.sdk.testing.triggers import FakeTriggerContext, TriggerCrashed
-from tests.connectors import mariadb_server
+from tests.connectors import mariadb_server, replicating
 from tests.connectors.capturing import ORDERS, Capture, insert
 from tests.connectors.mariadb_server import BINARY_LOG, IS_MYSQL, PASSWORD
 from tests.connectors.replicating import Replica
@@ -197,6 +197,26 @@ async def test_a_new_server_with_another_history_is_a_gap(pair, fault):
     await pair.assert_copied()
 
 
+@pytest.mark.parametrize("is_backup_newer", [False, True])
+async def test_the_new_server_was_restored_from_a_backup(pair, is_backup_newer):
+    await pair.capture.poll()
+    await pair.replicate(*[insert(1, 1)] * is_backup_newer)
+    restore = ["RESET MASTER"]
+    if IS_MYSQL:
+        restore = [
+            "SET @had = @@global.gtid_executed",
+            "RESET BINARY LOGS AND GTIDS",
+            "SET GLOBAL gtid_purged = @had",
+        ]
+    await pair.on_replica(*restore)
+    await pair.fail_over(insert(2, 2))
+    if is_backup_newer:
+        assert "cannot continue" in await pair.capture.error()
+    else:
+        await pair.capture.poll()
+        assert pair.capture.ids() == [2]
+
+
 async def test_tables_at_different_positions_continue_despite_a_crash(pair, monkeypatch):
     async def is_later():
         created = "SELECT NOW() > MAX(create_time) FROM information_schema.tables"
@@ -223,8 +243,21 @@ async def test_tables_at_different_positions_continue_despite_a_crash(pair, monk
     assert sorted(copy.writes[2:]) == [
         *[("b", "merge", 1)] * 2, ("orders", "merge", 2), ("orders", "merge", 6),
     ]  # fmt: skip
-    assert copy.state("b").created != copy.state("b").first_created
+    # MySQL replicates the creation time.
+    assert IS_MYSQL or copy.state("b").created != copy.state("b").first_created
     await pair.assert_copied()
+
+
+async def test_each_of_several_targets_continues(pair, monkeypatch):
+    def two_writes(table):
+        return [replace(one_write(table)[0], step=step) for step in ("lake", "database")]
+
+    one_write, pair.copy.takes_rows = replicating._one_write, True
+    monkeypatch.setattr(replicating, "_one_write", two_writes)
+    await pair.copy.sync()
+    await pair.copy.sync(insert(1, 2))
+    await pair.fail_over(insert(3, 3))
+    assert await pair.copy.sync() == [("orders", "merge", 1)] * 2
 
 
 async def test_only_tables_that_were_being_loaded_or_altered_are_loaded_again(pair):

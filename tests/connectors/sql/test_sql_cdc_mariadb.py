@@ -478,6 +478,7 @@ async def test_each_setup_error_names_the_statement_that_fixes_it(capture):
     assert "keyless has no primary key" in await capture.error()
     await capture.poll(tables=["orders"])
     await capture.poll(insert(2, 2), tables=["orders"])
+    assert ('"executed"' in repr(capture.cluster.groups)) != IS_MYSQL  # There, GTIDs are off.
     assert capture.ids() == [1, 2]
 
     await capture.connect_as("tester")

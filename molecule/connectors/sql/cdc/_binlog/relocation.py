@@ -116,7 +116,7 @@ class Relocator:
     async def _find_start(self, first: Location, end: Location) -> BinlogPosition:
         """Return the position before the first transaction that is not completely submitted."""
         start, gtid, transaction, skipped_until = None, None, first, 0
-        finished_domains = set()
+        started_domains, finished_domains = set(), set()
         async with aclosing(history.scan(self._streams, first, end)) as log:
             async for location, event in log:
                 if event and event.kind == BINLOG.QUERY_EVENT:
@@ -127,6 +127,11 @@ class Relocator:
                 if gtid is None:
                     raise failover_error("it has logged transactions without GTIDs")
                 self._awaited.discard(gtid)
+                if gtid.server_id and gtid.sequence not in started_domains:
+                    started_domains.add(gtid.sequence)
+                    # The log of a server that was restored from a backup may start just after it.
+                    previous = gtid._replace(number=gtid.number - 1)
+                    self._awaited -= {previous}.intersection(self._submitted.heads.values())
                 if gtid in self._read:
                     self._read_until_lsn = location.lsn + 1
                 if gtid not in self._submitted:
@@ -161,8 +166,14 @@ class Relocator:
 
     async def _find_changes(self, start: BinlogPosition) -> Relocation:
         """Find the last change that the position, its planned batch and each copy have."""
-        gaps: list[str] = []
-        settings = replace(self._settings, on_gap=lambda table, _reason: gaps.append(table))
+        gaps: set[str] = set()
+
+        def note_gap(table: str, _reason: str) -> None:
+            """Remember the gaps that were never reported, which the position must not pass."""
+            if str(reader.gtid) != self._mark["current"]:
+                gaps.add(table)
+
+        settings = replace(self._settings, on_gap=note_gap, on_cascade=None)
         changes = ChangeReader(self._sessions, settings, lambda _warning: None)
         await changes.check_server()
         reader = TransactionReader(start, changes, self._streams)
