@@ -42,7 +42,9 @@ async def test_the_driver_calls_the_overrides_of_its_connection(monkeypatch):
 
     monkeypatch.setattr(aiomysql.Connection, "_connect", stay_disconnected)
     connection = await driver.connect(needs_tls=True, host="127.0.0.1", port=free_port())
-    assert_overrides(type(connection), ["query", "escape", "_request_authentication"])
+    assert_overrides(
+        type(connection), ["query", "escape", "ensure_closed", "_request_authentication"]
+    )
     result = inspect.getsource(aiomysql.connection.MySQLResult)
     assert "in TEXT_TYPES" in result
     assert "self._read_row_from_packet(" in result

@@ -94,6 +94,13 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
                 self._writer.transport.abort()
             self.close()
 
+        async def ensure_closed(self) -> None:
+            """Close even if the server is gone, in which case the library keeps its stream."""
+            try:
+                await super().ensure_closed()
+            finally:
+                self.close()
+
         def escape(self, value: Any) -> Any:
             """Escape bytes here, because aiomysql 0.3.2 fails on them with PyMySQL 1.2."""
             if isinstance(value, bytes):
