@@ -2,6 +2,7 @@
 
 import asyncio
 import uuid
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -11,7 +12,7 @@ from molecule.component.contract import CallContext, Request
 from molecule.config import Limits
 from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.support.warehouses import survey
-from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
+from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import StepError
@@ -46,6 +47,8 @@ class Replica:
 
     async def write(self, mode, given, columns=COLUMNS, key=("id",), table="r", **call):
         source = ReplicatedTable(table, mode, key, columns, changes=mode is WriteMode.MERGE)
+        if "scope" in call:
+            source = replace(source, changes=False, scope=call["scope"])
         body = {"table": table, "rows": given, REPLICATION: source.to_json()}
         context = CallContext(
             call.get("effect_key") or uuid.uuid4().hex,
@@ -317,3 +320,11 @@ async def test_a_long_number_in_json_is_kept_or_refused(db):
     rounds = IS_MYSQL and db.kind == "mysql"
     assert list(await db.reload(given, {"id": "integer", "j": "jsonb"})) == [0] * rounds
     assert [text for _, text in await db.stored()] == [f"[{one}]" for one in numbers[rounds:]]
+
+
+async def test_a_cascade_deletes_rows_with_binary_keys_and_json(db):
+    columns = {"id": "bytea", "s": "jsonb", "n": ""}
+    given = [row(b"\0", {"a": 1}, 7), row(b"\1", [], 7), row(b"\2", [], 8)]
+    await db.reload(given, columns)
+    assert not await db.merge(given[:1], columns, scope=Scope("n", [7]))
+    assert await db.run("SELECT id FROM r ORDER BY id") == [(b"\0",), (b"\2",)]

@@ -7,6 +7,7 @@ from typing import Any
 from uuid import UUID
 
 from molecule.connectors.support.target_errors import refused
+from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses._column_types import is_list, sql_type
 from molecule.model.encoding import json_nulls
 from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
@@ -20,6 +21,8 @@ def to_column(field: Any, array: Array) -> Column:
     """Return the values of a field with their SQL type."""
     if isinstance(array, pa.ChunkedArray):
         array = contiguous(array)
+    if _verbatim.is_verbatim(field):
+        return _verbatim.decode(array)
     if pa.types.is_dictionary(array.type):
         array = array.dictionary_decode()
     type_, declared = array.type, sql_type(field.with_type(array.type))

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from hashlib import blake2b
 from typing import Any, Final
 
+from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses._from_arrow import to_column
 from molecule.connectors.support.warehouses._layout import Layout
 from molecule.connectors.support.warehouses._staging import Staged
@@ -15,6 +16,7 @@ from molecule.connectors.support.warehouses.target import (
     table_error,
 )
 from molecule.model.encoding.arrow_arrays import pa, pc
+from molecule.model.encoding.columns import Column
 from molecule.model.encoding.row_batches import Rows
 
 COMPARED_ROWS_MAX: Final = 250_000
@@ -32,6 +34,13 @@ def stored_rows(
     wanted = pa.array([None if one is None else str(one) for one in scope.values], pa.string())
     has_values = column and not wanted.null_count
     among = {column: wanted.cast(existing.field(column).type)} if has_values else None
+    if (
+        column
+        and _verbatim.is_verbatim(field := existing.field(column))
+        and pa.types.is_string(field.type)
+    ):
+        # A database returns integers as numbers, and decimals as strings.
+        wanted = pa.concat_arrays([wanted, _verbatim.encode(Column(list(scope.values)), "")[0]])
     for scanned in target.scan(names, among):
         batch = scanned
         if column:
