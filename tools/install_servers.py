@@ -163,6 +163,9 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer]] = {
     "pyas2lib": Pypi("pyas2lib", "1.4.4"),
     "mock-edi": Pypi("mock-edi", "0.9.0"),
     "tryton": Pypi("trytond-sale", "8.2.0"),
+    "chdb": Pypi("chdb", "4.6.0"),
+    "trino": Conda("trino-server=434", "java", "trino"),  # for its Java Iceberg 1.4.2
+    "azurite": Npm("azurite", ("azurite@3.37.0",)),
     "pyx12": Pypi("pyx12", "4.0.0"),
     "gnupg-2.5": Conda("gnupg>=2.5", "gpg", "gnupg"),
     "mysql": Conda("mysql-server=9", "mysqld", "mysql"),
@@ -188,6 +191,8 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer]] = {
     "oidc-provider": Npm("oidc-provider", ("oidc-provider@9.16.1",)),
     "prism": Npm("applications", ("@stoplight/prism-cli@5.16.0",)),
 }
+_ON_REQUEST: Final = ("azurite", "chdb", "trino")
+"""Large programs that only tests/connectors/lake_peers needs."""
 
 
 def install(
@@ -238,13 +243,18 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         prog="./dev servers", description=__doc__, epilog=f"Names: {', '.join(sorted(SERVERS))}."
     )
-    parser.add_argument("names", nargs="*", metavar="NAME", help="what to install (default: all)")
+    parser.add_argument(
+        "names", nargs="*", metavar="NAME", help="what to install (default: what CI needs)"
+    )
     parser.add_argument("--system", action="store_true", help="also install Debian packages")
     arguments = parser.parse_args()
     if unknown := sorted(set(arguments.names) - set(SERVERS)):
         parser.error(f"unknown name {unknown[0]!r}; choose from {', '.join(sorted(SERVERS))}")
     try:
-        install(arguments.names or SERVERS, system=arguments.system)
+        install(
+            arguments.names or [name for name in SERVERS if name not in _ON_REQUEST],
+            system=arguments.system,
+        )
     except InstallError as error:
         sys.stderr.write(f"servers: {error}\n")
         return 2

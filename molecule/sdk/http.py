@@ -21,6 +21,7 @@ from molecule.connectors.http.json_api import (
     unexpected_response,
 )
 from molecule.connectors.http.messages import sanitize_path, with_query
+from molecule.connectors.http.oauth2.service_accounts import service_account_signer
 from molecule.connectors.http.paginate import relative_path
 from molecule.connectors.http.response_bodies import parse_body, parse_body_async
 from molecule.connectors.http.simple_requests import SAFE_METHODS
@@ -54,6 +55,7 @@ __all__ = [
     "reclassified",
     "relative_path",
     "sanitize_path",
+    "service_account_signer",
     "standalone_call",
     "unexpected_response",
     "with_query",

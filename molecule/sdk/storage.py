@@ -4,6 +4,7 @@ Add `STORAGE_FIELDS` to the connector's spec, and build a `Storage` from its set
 """
 
 from molecule.connectors.object.bucket import Bucket
+from molecule.connectors.object.providers import TemporaryCredential
 from molecule.connectors.object.storage import STORAGE_ADDRESSES, STORAGE_FIELDS, Storage
 
-__all__ = ["STORAGE_ADDRESSES", "STORAGE_FIELDS", "Bucket", "Storage"]
+__all__ = ["STORAGE_ADDRESSES", "STORAGE_FIELDS", "Bucket", "Storage", "TemporaryCredential"]

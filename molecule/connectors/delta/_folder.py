@@ -75,27 +75,47 @@ class TableFolder:
             raise sdk.refused(f"{self.name}: {message}", "not_allowed")
         return table
 
-    async def check_conditional_writes(self) -> None:
-        """Raise `StepError` if the store would let one commit overwrite another."""
-        from obstore.exceptions import AlreadyExistsError, BaseError
+    async def check_store(self) -> None:
+        """Raise `StepError` if the store lacks a feature that the log depends on."""
+        from obstore.exceptions import BaseError
 
-        store, probe = self._storage.store, f"{self._path}/_molecule_probe_{os.urandom(8).hex()}"
+        probe = f"{self._path}/_molecule_probe_{os.urandom(8).hex()}"
         with self.explained():
             try:
                 async with asyncio.timeout(_PROBE_TIMEOUT_S):
-                    for _ in range(2):
-                        await store.put_async(probe, b"-", mode="create")
-            except AlreadyExistsError:
-                return
+                    await self._check_conditional_writes(probe)
+                    if self._storage.bucket and self._storage.bucket.address.kind == "az":
+                        await self._check_listing_offsets(probe)
             finally:
                 # A writer need not have the right to delete.
                 with suppress(BaseError, OSError):
-                    await asyncio.wait_for(store.delete_async(probe), _PROBE_TIMEOUT_S)
+                    await asyncio.wait_for(
+                        self._storage.store.delete_async(probe), _PROBE_TIMEOUT_S
+                    )
+
+    async def _check_conditional_writes(self, probe: str) -> None:
+        from obstore.exceptions import AlreadyExistsError
+
+        try:
+            for _ in range(2):
+                await self._storage.store.put_async(probe, b"-", mode="create")
+        except AlreadyExistsError:
+            return
         raise sdk.refused(
             f"{self.name}: the store ignores conditional writes (If-None-Match), so concurrent "
             "commits would be lost; upgrade it or use another store",
             "rejected",
         )
+
+    async def _check_listing_offsets(self, probe: str) -> None:
+        listing = self._storage.store.list(self._path, offset=f"{probe}z", chunk_size=1)
+        if any(file["path"] <= probe for file in await anext(aiter(listing), ())):
+            raise sdk.refused(
+                f"{self.name}: the store ignores startFrom in listings, so the log would be "
+                "misread; for Azurite, set AZURE_STORAGE_USE_EMULATOR=true and "
+                "AZURITE_BLOB_STORAGE_URL on the nodes",
+                "rejected",
+            )
 
     @contextmanager
     def flushed(self, table: "DeltaTable | None") -> Iterator[None]:

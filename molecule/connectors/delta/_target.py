@@ -36,7 +36,9 @@ _ID_PREFIX: Final = "molecule:"
 _ATTEMPTS: Final = 10
 _APPEND_RETRIES: Final = 50
 _LOG_CLEANUP_INTERVAL: Final = 500
-_VERSION_TAKEN: Final = re.compile(r"Failed to commit transaction: \d+$|version \d+ already exists")
+_VERSION_TAKEN: Final = re.compile(
+    r"(Failed to commit transaction|Invalid table version): \d+$|version \d+ already exists"
+)
 """S3 also reports this, with status 409, while a competing commit is in progress and invisible."""
 _WAIT_STEP_S: Final = 0.05
 

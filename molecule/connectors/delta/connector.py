@@ -49,7 +49,7 @@ class DeltaLake:
         self.type_table = TypeTable(
             as_text=tuple(as_text), needs_whole_rows=True, has_empty_partitions=False
         )
-        self._has_conditional_writes = not settings.has("endpoint")
+        self._is_store_checked = not settings.has("endpoint")
         self._writers: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def open(self) -> None:
@@ -78,9 +78,9 @@ class DeltaLake:
         folder = TableFolder(self.storage, name)
         with _extended_timeout(call):
             async with self._writers.setdefault(name, asyncio.Lock()):
-                if not self._has_conditional_writes:
-                    await folder.check_conditional_writes()
-                    self._has_conditional_writes = True
+                if not self._is_store_checked:
+                    await folder.check_store()
+                    self._is_store_checked = True
                 yield folder
 
 

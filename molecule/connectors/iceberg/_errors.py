@@ -41,9 +41,16 @@ def explained(name: str, storage: Storage, *, sent: bool = False) -> Iterator[No
         raise
 
 
-def _of_catalog(error: Exception, name: str, *, sent: bool) -> sdk.StepError | None:
+def http_status(error: Exception) -> int | None:
+    """Return the status of the catalog's response that caused an error of the library."""
     if isinstance(cause := error.__cause__, requests.HTTPError) and cause.response is not None:
-        return _of_status(error, cause.response.status_code, name)
+        return cause.response.status_code
+    return None
+
+
+def _of_catalog(error: Exception, name: str, *, sent: bool) -> sdk.StepError | None:
+    if (status := http_status(error)) is not None:
+        return _of_status(error, status, name)
     if isinstance(error, requests.RequestException):
         host = urlsplit(str(getattr(error.request, "url", ""))).netloc
         failure = sdk.unreachable(error, f"the catalog {host}")
@@ -66,6 +73,9 @@ def _of_catalog(error: Exception, name: str, *, sent: bool) -> sdk.StepError | N
 
 def _of_status(error: Exception, status: int, name: str) -> sdk.StepError:
     message = f"{name}: the catalog responded with {status}: {str(error)[:_MESSAGE_LENGTH_MAX]}"
+    if isinstance(error, exceptions.OAuthError) and "invalid_scope" in str(error):
+        fix = "set `scope`, such as PRINCIPAL_ROLE:ALL for Polaris or session:role:ROLE for Horizon"
+        return sdk.refused(f"{message}; {fix}", "credential")
     if isinstance(error, _LOGIN_ERRORS):
         return sdk.refused(f"{message}; check `catalog_credential`", "credential")
     if status == HTTPStatus.FORBIDDEN:

@@ -26,6 +26,8 @@ _PROPERTY: Final = "molecule.files"
 _REQUEST_TIMEOUT_S: Final = 300
 _RETRY_WAITS_S: Final = (0.1, 1.0)
 _TRANSIENT: Final = (sdk.ErrorClass.TRANSIENT_DEFINITE, sdk.ErrorClass.TRANSIENT_UNKNOWN)
+_EXPIRED: Final = ("not_allowed", "http_400")
+"""The codes of the errors that expired credentials cause."""
 _WHOLE_READ_BYTES_MAX: Final = 1024 * 1024
 _TAG_DIGITS: Final = 8
 _ALIASES: Final = (
@@ -53,7 +55,19 @@ def from_properties(properties: Mapping[str, Any]) -> Any:
     return properties[_PROPERTY]
 
 
-def _canonical(location: str) -> str:
+def root_location(storage: Storage) -> str:
+    """Return the location of `url` as Iceberg readers spell it."""
+    checked = storage.location()
+    if storage.bucket is None:
+        return f"file://{Path(storage.url)}"
+    if (address := storage.bucket.address).kind == "az":
+        host = f"{address.bucket}@{address.account}.dfs.core.windows.net"
+        return f"abfss://{host}/{address.prefix}".rstrip("/")
+    return checked
+
+
+def canonical(location: str) -> str:
+    """Return one spelling for the equivalent forms of a location."""
     for alias, usual in _ALIASES:
         location = alias.sub(usual, location)
     return location
@@ -65,19 +79,13 @@ class Files(FileIO):
     def __init__(self, storage: Storage, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__({"py-io-impl": f"{__name__}.{from_properties.__name__}", _PROPERTY: self})
         self.storage = storage
-        self._loop = loop
-        self.root = storage.location()
-        """The location of `url` as Iceberg readers spell it."""
-        if storage.bucket is None:
-            self.root = f"file://{Path(storage.url)}"
-        elif (address := storage.bucket.address).kind == "az":
-            host = f"{address.bucket}@{address.account}.dfs.core.windows.net"
-            self.root = f"abfss://{host}/{address.prefix}".rstrip("/")
-        self._prefix = _canonical(self.root).rstrip("/") + "/"
+        self.loop = loop
+        self.root = root_location(storage)
+        self._prefix = canonical(self.root).rstrip("/") + "/"
 
     def contains(self, location: str) -> bool:
         """Return whether a location starts with `url`."""
-        return _canonical(location).startswith(self._prefix)
+        return canonical(location).startswith(self._prefix)
 
     def name_of(self, location: str) -> str:
         """Return a location relative to `url`. Raises `StepError` if it is elsewhere."""
@@ -87,7 +95,7 @@ class Files(FileIO):
                 "connection's `url` to a location that contains the catalog's tables",
                 "not_allowed",
             )
-        return _canonical(location).removeprefix(self._prefix)
+        return canonical(location).removeprefix(self._prefix)
 
     def new_input(self, location: str) -> InputFile:
         """Return a metadata file to read."""
@@ -156,16 +164,24 @@ class Files(FileIO):
         checked = self.storage.location(name)
         return None if self.storage.bucket else Path(checked)
 
+    def _store_for(self, name: str) -> Any:  # noqa: ARG002
+        return self.storage.store
+
+    def _renew_credentials(self) -> bool:
+        """Replace credentials that may have expired, and return whether they changed."""
+        return False
+
     def _request(self, name: str, send: Callable[[Any], Awaitable[_Result]]) -> _Result:
         """Send a repeatable request on the event loop, since a blocking one has no timeout."""
 
-        async def attempt(wait_s: float) -> _Result:
+        async def attempt(store: Any, wait_s: float) -> _Result:
             await asyncio.sleep(wait_s)
-            return await send(self.storage.store)
+            return await send(store)
 
         waits = [0, *_RETRY_WAITS_S]
         while True:
-            future = asyncio.run_coroutine_threadsafe(attempt(waits.pop(0)), self._loop)
+            request = attempt(self._store_for(name), waits.pop(0))
+            future = asyncio.run_coroutine_threadsafe(request, self.loop)
             try:
                 return future.result(_REQUEST_TIMEOUT_S)
             except FileNotFoundError:
@@ -175,6 +191,8 @@ class Files(FileIO):
                 explained = self.storage.explain(error, name, sent=False)
                 if explained is None:
                     raise
+                if waits and explained.error_code in _EXPIRED and self._renew_credentials():
+                    continue
                 if explained.error_class not in _TRANSIENT or not waits:
                     raise explained from None
 

@@ -1,22 +1,24 @@
-"""A REST catalog that is reached only with the connection's addresses, CAs, proxy and login."""
+"""The library's REST catalog, confined to the connection's addresses, files and identity."""
 
-import ssl
-from typing import Any, Final
-from urllib.parse import urlsplit
+from functools import partial
+from typing import Any, Final, TypeVar, cast
 
 import requests
-from pyiceberg.catalog.rest import RestCatalog
-from pyiceberg.catalog.rest.auth import AuthManagerAdapter, LegacyOAuth2AuthManager, NoopAuthManager
-from requests.adapters import HTTPAdapter
+from pyiceberg.catalog.rest import RestCatalog, TableResponse
+from pyiceberg.exceptions import NoSuchTableError
+from pyiceberg.table import StagedTable, Table
 
 from molecule import sdk
+from molecule.connectors.iceberg._authentication import auth_properties
 from molecule.connectors.iceberg._files import Files
+from molecule.connectors.iceberg._transport import Route, confine, origin
+from molecule.connectors.iceberg._vended import Grants, VendedFiles
 from molecule.connectors.iceberg.settings import CatalogSettings
-from molecule.sdk import http
 
-_CONNECT_TIMEOUT_S: Final = 10
-_READ_TIMEOUT_S: Final = 60
-_POOL: Final = 32
+_Table = TypeVar("_Table", bound=Table)
+_SERVER_PROPERTIES: Final = ("prefix", "rest-page-size")
+"""The properties that a catalog may set. Others could name code to run, or hide snapshots."""
+_DELEGATION_HEADER: Final = "X-Iceberg-Access-Delegation"
 
 
 class ConfinedRestCatalog(RestCatalog):
@@ -26,78 +28,69 @@ class ConfinedRestCatalog(RestCatalog):
         self, settings: CatalogSettings, files: Files, secret: str | None, proxy: str | None
     ) -> None:
         self._files = files
-        self._session = session = requests.Session()
-        session.trust_env = False
-        session.headers["Content-type"] = "application/json"
-        adapter = _Adapter(settings, proxy)
-        session.mount("http://", adapter)
-        session.mount("https://", adapter)
+        self._vending_bucket = files.storage.bucket if settings.uses_vended_credentials else None
+        self._route = Route("catalog", settings.url, settings.ca, proxy)
+        token_route = Route("token_url", settings.token_url, settings.ca, proxy)
+        self._token_session = confine(requests.Session(), token_route)
+        if origin(settings.token_url) == origin(settings.url):
+            self._token_session.headers.update(settings.headers)
         try:
-            session.auth = AuthManagerAdapter(_log_in(session, settings, secret))
-            super().__init__("default", uri=settings.url, warehouse=settings.warehouse or "")
+            self._own_properties = {
+                "uri": settings.url,
+                "warehouse": settings.warehouse or "",
+                **{f"header.{name}": value for name, value in settings.headers.items()},
+                **auth_properties(settings, secret, self._token_session),
+            }
+            super().__init__("default", **self._own_properties)
         except BaseException:
-            self.close()
+            self._token_session.close()
             raise
 
     def close(self) -> None:
         """Close the connections."""
-        self._session.close()
+        self._token_session.close()
+        super().close()
 
     def _create_session(self) -> requests.Session:
-        return self._session
+        accepted = {k: v for k, v in self.properties.items() if k in _SERVER_PROPERTIES}
+        self.properties = accepted | self._own_properties
+        session = super()._create_session()
+        if self._vending_bucket is None:
+            # A catalog may refuse this header from a principal that cannot receive credentials.
+            del session.headers[_DELEGATION_HEADER]
+        return confine(session, self._route, signer=session.get_adapter(self.uri))
 
     def _load_file_io(self, *_: Any, **__: Any) -> Files:
         return self._files
 
+    def _response_to_table(
+        self, identifier_tuple: tuple[str, ...], table_response: TableResponse
+    ) -> Table:
+        table = super()._response_to_table(identifier_tuple, table_response)
+        return self._with_credentials(table, table_response)
 
-def _log_in(session: requests.Session, settings: CatalogSettings, secret: str | None) -> Any:
-    if secret is None:
-        return NoopAuthManager()
-    if settings.client_id:
-        login, scope = f"{settings.client_id}:{secret}", {"scope": settings.scope}
-        return LegacyOAuth2AuthManager(session, settings.token_url, login, None, scope)
-    token = secret.strip()
-    if not token or not token.isascii() or not token.isprintable():
-        raise sdk.refused("catalog_credential: a token must be one line of ASCII", "credential")
-    return LegacyOAuth2AuthManager(session, initial_token=token)
+    def _response_to_staged_table(
+        self, identifier_tuple: tuple[str, ...], table_response: TableResponse
+    ) -> StagedTable:
+        table = super()._response_to_staged_table(identifier_tuple, table_response)
+        return self._with_credentials(table, table_response)
 
+    def _with_credentials(self, table: _Table, response: TableResponse) -> _Table:
+        """Keep all vended credentials. The library keeps only those of the metadata file."""
+        if self._vending_bucket is not None:
+            grants = {"": response.config}
+            grants |= {each.prefix: each.config for each in response.storage_credentials}
+            reload = partial(self._load_grants, table.name())
+            table.io = VendedFiles(self._files, self._vending_bucket, grants, reload)
+        return table
 
-def _origin(url: str) -> tuple[str, str, int]:
-    parts = urlsplit(url)
-    return parts.scheme, parts.hostname or "", parts.port or (80 if parts.scheme == "http" else 443)
-
-
-class _Adapter(HTTPAdapter):
-    def __init__(self, settings: CatalogSettings, proxy: str | None) -> None:
-        super().__init__(pool_maxsize=_POOL)
-        self._settings = settings
-        self._proxy = proxy
-        self._tls: ssl.SSLContext | None = None
-
-    def build_connection_pool_key_attributes(self, request: Any, *args: Any, **kwargs: Any) -> Any:
-        host, options = super().build_connection_pool_key_attributes(request, *args, **kwargs)
-        if host["scheme"] == "https" and self._tls is None:
-            self._tls = http.create_tls_context(self._settings.ca, with_system_cas=True)
-        return host, {**options, "ssl_context": self._tls}
-
-    def cert_verify(self, *_: Any, **__: Any) -> None:
-        """Leave verification to the TLS context, without adding the library's own CAs."""
-
-    def send(self, request: Any, *_: Any, **__: Any) -> requests.Response:
-        is_login = "urlencoded" in request.headers.get("Content-type", "")
-        field, expected = "catalog", self._settings.url
-        if is_login:
-            field, expected = "token_url", self._settings.token_url
-            request.headers.pop("Authorization", None)
-        scheme, host, port = _origin(request.url)
-        if (scheme, host, port) != _origin(expected):
+    def _load_grants(self, identifier: tuple[str, ...]) -> Grants:
+        try:
+            return cast("VendedFiles", self.load_table(identifier).io).grants
+        except NoSuchTableError:
             raise sdk.refused(
-                f"the catalog refers to {scheme}://{host}:{port}; if you trust that address, use "
-                f"it in `{field}`",
+                f"{'.'.join(identifier)}: the store refused the vended credentials, which cannot "
+                "be renewed before the table exists; check their rights, or create the table "
+                "with a shorter load",
                 "not_allowed",
-            )
-        if self._proxy is None and not http.is_loopback(host):
-            proxies = requests.utils.get_environ_proxies(request.url)
-        else:
-            proxies = {scheme: self._proxy} if self._proxy and self._proxy != "none" else {}
-        return super().send(request, timeout=(_CONNECT_TIMEOUT_S, _READ_TIMEOUT_S), proxies=proxies)
+            ) from None

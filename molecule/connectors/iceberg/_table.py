@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any
 
 import pyarrow.compute as pc
 import structlog
@@ -16,12 +16,12 @@ from pyiceberg import exceptions
 from pyiceberg.catalog import Catalog
 from pyiceberg.manifest import DataFile
 from pyiceberg.schema import Schema
-from pyiceberg.table import StagedTable, TableProperties, Transaction, update
+from pyiceberg.table import StagedTable, Transaction, update
 from pyiceberg.table.snapshots import Operation
-from sqlalchemy.exc import IntegrityError
 
 from molecule import sdk
 from molecule.connectors.iceberg import _schemas, _snapshots
+from molecule.connectors.iceberg._creation import start_table
 from molecule.connectors.iceberg._errors import conflict, explained
 from molecule.connectors.iceberg._expiry import RECENT_SNAPSHOTS
 from molecule.connectors.iceberg._maintenance import UNCOMMITTED_AGE_S, Maintenance
@@ -34,10 +34,6 @@ from molecule.sdk.storage import Storage
 from molecule.sdk.warehouses import DELETED, WriteMode, WritePlan
 
 _log = structlog.get_logger(__name__)
-_NEW_TABLE_PROPERTIES: Final = {
-    RECENT_SNAPSHOTS: "50",
-    TableProperties.METADATA_DELETE_AFTER_COMMIT_ENABLED: "true",
-}
 
 
 class IcebergTable:
@@ -132,12 +128,10 @@ class IcebergTable:
                 transaction = version.table.transaction()
             elif not plan.creates:
                 raise conflict(f"{self._name} was dropped during the write")
+            elif staged := start_table(self._catalog(), self._identifier, plan, self._storage):
+                transaction, version = staged, TableVersion(staged._table, self._on_progress)
             else:
-                try:
-                    transaction = self._stage_creation(plan)
-                except exceptions.TableAlreadyExistsError:
-                    continue
-                version = TableVersion(transaction._table, self._on_progress)
+                continue
             try:
                 if write.try_commit(version, transaction):
                     return version
@@ -147,18 +141,6 @@ class IcebergTable:
                 if latest is None or latest.snapshot == version.snapshot:
                     raise
         raise conflict(f"other writers keep changing {self._name}")
-
-    def _stage_creation(self, plan: WritePlan) -> Transaction:
-        catalog, namespace = self._catalog(), self._identifier[:-1]
-        schema = _schemas.from_arrow(plan.schema)
-        spec = _schemas.partition_spec(schema, plan.partition_by)
-        plan.before_commit()
-        if not catalog.namespace_exists(namespace):
-            with suppress(exceptions.NamespaceAlreadyExistsError, IntegrityError):
-                catalog.create_namespace(namespace)
-        return catalog.create_table_transaction(
-            self._identifier, schema, partition_spec=spec, properties=dict(_NEW_TABLE_PROPERTIES)
-        )
 
     def _load(self) -> TableVersion | None:
         self._on_progress()

@@ -45,6 +45,8 @@ class Iceberg:
     def __init__(self, settings: sdk.Config, credential: Callable[[str], str]) -> None:
         self._storage = storage.Storage(settings, credential)
         self._settings = CatalogSettings(settings)
+        if self._settings.uses_vended_credentials and self._storage.bucket:
+            self._storage.bucket.ignore_machine_identity()
         http.check_proxy(settings)
         self._read_proxy = partial(http.proxy_url, settings, credential)
         self._credential = credential
@@ -75,7 +77,10 @@ class Iceberg:
         """Check that the storage and the catalog's namespaces can be listed."""
         from molecule.connectors.iceberg._errors import explained
 
-        result = await self._storage.test()
+        if self._settings.uses_vended_credentials:
+            result = "the storage is not tested, because its credentials are vended for each table"
+        else:
+            result = await self._storage.test()
         with explained("catalog", self._storage):
             namespaces = await asyncio.to_thread(lambda: self._open_catalog().list_namespaces())
         return f"{result}; namespaces in the catalog: {len(namespaces)}"

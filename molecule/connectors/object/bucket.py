@@ -2,12 +2,14 @@
 
 import asyncio
 from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
-from molecule.connectors.object.providers import Access, Address, create_store
+from molecule.connectors.object.providers import Access, Address, TemporaryCredential, create_store
 from molecule.connectors.support import proxies, tls
 from molecule.model.errors import InvalidConfig
 
@@ -48,6 +50,7 @@ BUCKET_ADDRESSES: Final = (
     "ca",
     *proxies.FIELDS,
 )
+_TEMPORARY_STORES_MAX: Final = 16
 
 
 class Bucket:
@@ -71,6 +74,7 @@ class Bucket:
         self.proxy: str | None = None
         self._settings = settings
         self._credential = credential
+        self._temporary_stores = lru_cache(_TEMPORARY_STORES_MAX)(self._create_temporary_store)
 
     async def open(self) -> "ObjectStore":
         """Read the secrets and the CA file, and create a client without sending any request."""
@@ -84,6 +88,23 @@ class Bucket:
         return create_store(
             self.address, self.access, self.secret, self.ca, proxy=self.proxy, headers=headers
         )
+
+    def ignore_machine_identity(self) -> None:
+        """Use no identity if the connection has no `credential`. Call this before `open`."""
+        self.access = replace(self.access, is_anonymous=self._reference is None)
+
+    def temporary_store(self, credential: TemporaryCredential) -> "ObjectStore":
+        """Return a client of the opened bucket that uses `credential` instead of its own."""
+        return self._temporary_stores(credential)
+
+    def _create_temporary_store(self, credential: TemporaryCredential) -> "ObjectStore":
+        access = replace(
+            self.access,
+            access_key=credential.access_key,
+            token=credential.token,
+            is_anonymous=False,
+        )
+        return create_store(self.address, access, credential.secret, self.ca, proxy=self.proxy)
 
     def _read_ca(self) -> bytes | None:
         try:

@@ -6,7 +6,7 @@ to retry.
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 from urllib.parse import urlsplit
 
@@ -16,8 +16,10 @@ from molecule.model.errors import InvalidConfig
 if TYPE_CHECKING:
     from obstore.store import (
         AzureConfig,
+        AzureSASToken,
         ClientConfig,
         GCSConfig,
+        GCSCredential,
         ObjectStore,
         RetryConfig,
         S3Config,
@@ -35,6 +37,10 @@ _ENDPOINT: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")
 _CONNECT_TIMEOUT_S: Final = 5
 _NO_TIMEOUT: Final = "365d"
 """Each call has its own timeout. The library's default would abort large transfers."""
+_NO_GOOGLE_IDENTITY: Final = (
+    '{"disable_oauth": true, "private_key": "", "private_key_id": "", "client_email": ""}'
+)
+"""Google uploads ignore `skip_signature`, and would otherwise request the machine's token."""
 
 Kind = Literal["s3", "gs", "az"]
 
@@ -64,6 +70,15 @@ class Address:
         )
 
 
+@dataclass(frozen=True, slots=True, repr=False)
+class TemporaryCredential:
+    """A Google access token, an Azure SAS token, or an S3 session token with its keys."""
+
+    token: str
+    access_key: str | None = None
+    secret: str | None = None
+
+
 @dataclass(frozen=True, slots=True)
 class Access:
     """The endpoint and identity used to access a store."""
@@ -75,6 +90,8 @@ class Access:
     is_anonymous: bool = False
     is_plain: bool = False
     """Whether unencrypted HTTP is allowed."""
+    token: str = field(default="", repr=False)
+    """The token of a `TemporaryCredential`."""
 
     def check(self, kind: Kind, *, has_credential: bool) -> None:
         """Raise `InvalidConfig` if the settings are malformed or contradict each other."""
@@ -156,7 +173,7 @@ def store_options(
         },
         "gs": {
             "google_base_url": access.server,
-            "google_service_account_key": secret,
+            "google_service_account_key": _NO_GOOGLE_IDENTITY if access.is_anonymous else secret,
             "google_skip_signature": access.is_anonymous,
         },
         "az": {
@@ -199,7 +216,7 @@ def _build_s3(
         return {
             "access_key_id": access.access_key or "",
             "secret_access_key": secret or "",
-            "token": None,
+            "token": access.token or None,
             "expires_at": None,
         }
 
@@ -218,7 +235,13 @@ def _build_gcs(
         config["base_url"] = access.server
     if secret is not None:
         config["service_account_key"] = secret
-    return GCSStore(address.bucket, config=config, **common)
+
+    def credential() -> "GCSCredential":
+        return {"token": access.token, "expires_at": None}
+
+    # Uploads ignore `skip_signature`, so an anonymous client needs an empty token.
+    provider = credential if access.token or access.is_anonymous else None
+    return GCSStore(address.bucket, config=config, credential_provider=provider, **common)
 
 
 def _build_azure(
@@ -234,7 +257,12 @@ def _build_azure(
         config["endpoint"] = access.server
     if secret is not None:
         config["account_key"] = secret
-    return AzureStore(address.bucket, config=config, **common)
+
+    def credential() -> "AzureSASToken":
+        return {"sas_token": access.token, "expires_at": None}
+
+    provider = credential if access.token else None
+    return AzureStore(address.bucket, config=config, credential_provider=provider, **common)
 
 
 _BUILDERS: Final = {"s3": _build_s3, "gs": _build_gcs, "az": _build_azure}

@@ -234,7 +234,8 @@ def _urls_and_listener(config: Config, *names: str) -> Iterator[Destination]:
 
 
 def _object(config: Config) -> Iterator[Destination]:
-    if not config.has("credential") and not config.boolean("anonymous"):
+    is_vended = "vended_credentials" in config and config.boolean("vended_credentials")
+    if not (config.has("credential") or config.boolean("anonymous") or is_vended):
         yield Destination("secret", MACHINE_IDENTITY)
     if config.has("endpoint"):
         yield from _urls(config, "endpoint")

@@ -141,6 +141,11 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     **{("*.*", name): 10 for name in ("if_error_detected", "mapped_binary", "on_error_scope")},
     **{("edi.send", name): 10 for name in ("invalid_characters", "version_from")},
     **{("singer.write", name): 10 for name in ("leftover_files", "whole_numbers")},
+    **{
+        key: 10
+        for name in ("catalog_auth", "catalog_headers", "signing_name", "vended_credentials")
+        for key in (("iceberg", name), ("environments", f"*connections.*.{name}"))
+    },
     ("*.watch", "if_duplicate=warn"): 10,
     ("wait", "for_ms"): 8,
 }

@@ -13,11 +13,15 @@ from datetime import UTC, date, datetime
 from decimal import Decimal
 from unittest.mock import AsyncMock
 
+import aiohttp
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 import pytest_asyncio
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 from obstore.exceptions import AlreadyExistsError
+from yarl import URL
 
 from molecule import sdk
 from molecule.connectors.delta import _layout, _merging, _predicates, _target
@@ -330,6 +334,41 @@ async def test_a_store_without_conditional_writes_is_refused(table, monkeypatch)
     monkeypatch.setattr(type(table.client.storage.store), "put_async", AsyncMock())
     with pytest.raises(sdk.StepError, match="ignores conditional writes"):
         await table.run("maintain")
+
+
+async def test_a_commit_is_repeated_after_status_409(server):
+    refused = set()
+
+    async def forward(request):
+        body = await request.read()
+        if (
+            request.method == "PUT"
+            and request.path.endswith(".json")
+            and request.path not in refused
+        ):
+            refused.add(request.path)
+            return web.Response(status=409, text="<Code>ConditionalRequestConflict</Code>")
+        url = URL(server.endpoint + request.raw_path, encoded=True)
+        async with aiohttp.request(
+            request.method,
+            url,
+            data=body or None,
+            headers=request.headers,
+            skip_auto_headers=["Accept-Encoding"],
+        ) as response:
+            return web.Response(
+                status=response.status, body=await response.read(), headers=response.headers
+            )
+
+    async with (
+        RawTestServer(forward) as relay,
+        delta_lakes.opened(server, endpoint=str(relay.make_url(""))) as client,
+    ):
+        table = Table(server, client)
+        # The relay also needs the interpreter lock, which the merge's scan must therefore release.
+        for change in (plan("append", [1], "a"), plan("append", [2], "b"), plan("merge", [1], "c")):
+            assert await asyncio.to_thread(table.commit, change)
+    assert (table.values(), len(refused)) == (["b", "c"], 3)
 
 
 @pytest.fixture

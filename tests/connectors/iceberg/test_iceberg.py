@@ -302,6 +302,9 @@ async def test_no_file_outside_the_folder_is_used(lake: Lake, tmp_path_factory: 
         ("url: /a, catalog: 'https://me:word@localhost'", "must be https"),
         ("url: /a, catalog: 'http://localhost'", "unencrypted"),
         ("url: /a, catalog: 'https://localhost', client_id: me", "requires the secret"),
+        ("url: /a, vended_credentials: true", "requires a REST catalog and a bucket"),
+        ("url: /a, catalog: 'https://localhost', catalog_auth: sigv4", "requires the secret"),
+        ("url: /a, catalog: 'https://localhost', catalog_headers: {Host: a}", "not Authorization"),
         ("url: /a, warehouse: w", "only to a REST catalog"),
     ],
 )

@@ -4,12 +4,9 @@ import random
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
-import aiohttp
 import pytest
 import pytest_asyncio
-from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from molecule.model.effect import ErrorClass
@@ -17,6 +14,14 @@ from molecule.model.errors import StepError
 from molecule.sdk import testing
 from molecule.sdk.warehouses import DELETED
 from tests.connectors import certificates, seaweedfs_server
+from tests.connectors.iceberg.catalog_gateways import (
+    CLIENT_SECRET,
+    BigLake,
+    Gateway,
+    Glue,
+    Horizon,
+    Polaris,
+)
 from tests.connectors.iceberg_lakes import Lake, new_lake, opened, rest_settings
 from tests.connectors.iceberg_races import Races
 from tests.connectors.seaweedfs_server import Server
@@ -25,40 +30,6 @@ pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 WRITE = "{type: iceberg.write, connection: lake, table: %s, mode: append}"
 READ = "{type: iceberg.read, connection: lake, table: %s}"
-CLIENT_SECRET = "a:client&secret"
-
-
-class Gateway:
-    def __init__(self, server: Server) -> None:
-        self.server = server
-        self.url = ""
-        self.token = "first-token"
-        self.logins = 0
-        self.overrides: dict[str, str] = {}
-        self.commit_status = 0
-        """The status that replaces the response to the next commit, after it is applied."""
-
-    def client(self, secret: str = "first-token", **more: Any) -> Any:
-        settings = rest_settings(self.server, catalog_credential="login")
-        return opened(settings | {"catalog": self.url} | more, login=secret)
-
-    async def handle(self, request: web.BaseRequest) -> web.Response:
-        if request.path == "/v1/oauth/tokens":
-            self.logins += 1
-            form = await request.post()
-            if form["client_secret"] != CLIENT_SECRET or "Authorization" in request.headers:
-                return web.json_response({"error": "invalid_client"}, status=401)
-            return web.json_response({"access_token": self.token, "token_type": "bearer"})
-        if request.headers.get("Authorization") != f"Bearer {self.token}":
-            return web.Response(status=401)
-        if request.path == "/v1/config":
-            return web.json_response({"defaults": {}, "overrides": self.overrides})
-        url, body = self.server.catalog + request.path_qs, await request.read()
-        async with aiohttp.request(request.method, url, data=body) as response:
-            if b"add-snapshot" in body and (status := self.commit_status):
-                self.commit_status = 0
-                return web.Response(status=status)
-            return web.Response(status=response.status, body=await response.read())
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")
@@ -74,8 +45,8 @@ async def lake(server: Server) -> AsyncIterator[Lake]:
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def gateway(server: Server) -> AsyncIterator[Gateway]:
-    found = Gateway(server)
+async def gateway(request: pytest.FixtureRequest, server: Server) -> AsyncIterator[Gateway]:
+    found = getattr(request, "param", Gateway)(server)
     async with RawTestServer(found.handle) as listener:
         found.url = str(listener.make_url(""))
         yield found
@@ -172,3 +143,87 @@ async def test_large_files_in_a_bucket_with_sqlite(server: Server, tmp_path: Pat
         await lake.write("merge", {"id": [2], "v": [b""], DELETED: [True]})
         assert (await lake.maintain())["deleted_files"] == 3
         assert lake.rows() == [(1, large)]
+
+
+@pytest.mark.parametrize("gateway", [Glue], indirect=True)
+async def test_glue(gateway: Glue, lake: Lake, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    settings = rest_settings(
+        gateway.server, catalog_auth="sigv4", region="us-east-1", warehouse="1"
+    )
+    with monkeypatch.context() as patch:
+        for name in ("PROFILE", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN"):
+            patch.setenv(f"AWS_{name}", "of-the-machine")
+        async with opened(settings | {"catalog": gateway.url}) as lake.client:
+            assert await lake.write("merge", {"id": [1]}, "key")
+            assert not await lake.write("merge", {"id": [1]}, "key")
+    assert lake.rows() == [(1,)]
+    gateway.overrides = {"uri": gateway.server.catalog}
+    async with opened(settings | {"catalog": gateway.url}) as client:
+        with pytest.raises(StepError, match="if you trust that address"):
+            await client.test()
+
+
+@pytest.mark.parametrize("gateway", [Polaris], indirect=True)
+async def test_polaris_with_vended_credentials(gateway: Polaris, lake: Lake) -> None:
+    async with gateway.client(CLIENT_SECRET, client_id="m") as client:
+        with pytest.raises(StepError, match="set `scope`, such as PRINCIPAL_ROLE:ALL"):
+            await client.test()
+    login = {"client_id": "m", "scope": "PRINCIPAL_ROLE:ALL", "catalog_credential": "login"}
+    settings = rest_settings(
+        gateway.server, access_key=None, credential=None, vended_credentials=True, **login
+    )
+    async with opened(settings | {"catalog": gateway.url}, login=CLIENT_SECRET) as lake.client:
+        assert lake.client._storage.bucket.access.is_anonymous
+        assert "namespaces in the catalog" in await lake.client.test()
+        await lake.write("append", {"id": [1]})
+        gateway.expired_grants = 1
+        await lake.write("merge", {"id": [1, 2]})
+        gateway.expired_grants = 99
+        with pytest.raises(StepError, match="access denied"):
+            await lake.write("append", {"id": [9]})
+    gateway.grants = 0
+    async with gateway.client(CLIENT_SECRET, **login) as lake.client:
+        await lake.write("append", {"id": [3]})
+    assert (lake.rows(), gateway.grants) == ([(1,), (2,), (3,)], 0)
+
+
+async def test_missing_vended_credentials_are_reported(gateway: Gateway, lake: Lake) -> None:
+    async with gateway.client(vended_credentials=True) as lake.client:
+        with pytest.raises(StepError, match="vends no credentials"):
+            await lake.write("append", {"id": [1]})
+
+
+@pytest.mark.parametrize("gateway", [Horizon], indirect=True)
+async def test_horizon(gateway: Horizon) -> None:
+    async with gateway.client("pat", catalog_auth="oauth2", scope="session:role:R") as client:
+        assert "namespaces in the catalog" in await client.test()
+
+
+@pytest.mark.parametrize("gateway", [BigLake], indirect=True)
+async def test_biglake(gateway: BigLake) -> None:
+    settings = {
+        "catalog_auth": "google",
+        "token_url": f"{gateway.url}/v1/oauth/tokens",
+        "catalog_headers": {"x-goog-user-project": "sales"},
+    }
+    async with gateway.client(gateway.key_file, **settings) as client:
+        assert "namespaces in the catalog" in await client.test()
+    async with gateway.client("a token", **settings) as client:
+        with pytest.raises(StepError, match="JSON key file"):
+            await client.test()
+    assert gateway.logins == 1
+
+
+async def test_a_catalog_cannot_change_the_login_or_hide_snapshots(
+    gateway: Gateway, lake: Lake
+) -> None:
+    gateway.overrides = {
+        "auth": {"type": "custom", "impl": "no.such.Class"},
+        "py-io-impl": "no.such.Class",
+        "snapshot-loading-mode": "refs",
+    }
+    async with gateway.client() as lake.client:
+        await lake.write("append", {"id": [1]})
+    assert lake.rows() == [(1,)]
+    assert not any("snapshots=" in each for each in gateway.requests)

@@ -5,7 +5,7 @@ import json
 import re
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -121,7 +121,13 @@ async def store(tls: ssl.SSLContext | None = None) -> AsyncIterator[tuple[str, l
         length = re.search(r"content-length: (\d+)", head)
         await reader.readexactly(int(length[1]) if length else 0)
         is_read = head.startswith(("GET", "HEAD"))
-        writer.write(ANSWER % (b"404 Not Found" if is_read else b"201 Created"))
+        if "list-type=" in head:
+            writer.write(
+                b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 19\r\n\r\n"
+                b"<ListBucketResult/>"
+            )
+        else:
+            writer.write(ANSWER % (b"404 Not Found" if is_read else b"201 Created"))
         await writer.drain()
 
     async with listening(answer, tls) as url:
@@ -154,6 +160,69 @@ async def test_a_write_says_that_nothing_may_be_replaced(
     _, written = seen
     assert all(line in written for line in lines), written
     assert "if-none-match: *" in written or "x-goog-if-generation-match: 0" in written
+
+
+@pytest.fixture
+async def endpoint(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[tuple[Any, list[str]]]:
+    """The settings of a store that also receives any request for the machine's identity."""
+    async with store() as (url, seen):
+        for name in ("HOST", "ROOT", "IP"):
+            monkeypatch.setenv(f"GCE_METADATA_{name}", url.removeprefix("http://"))
+        yield {"endpoint": url, "proxy": url, "tls": "off"}, seen
+
+
+@pytest.mark.parametrize("library", ["obstore", "deltalake"])
+async def test_an_anonymous_write_to_google_requests_no_token(endpoint: Any, library: str) -> None:
+    from deltalake import write_deltalake
+    from pyarrow import table
+
+    settings, seen = endpoint
+    client = a_client("delta", json.dumps({"url": "gs://lake", "anonymous": True, **settings}))
+    await client.open()
+    if library == "obstore":
+        await client.storage.store.put_async("a", b"-")
+    else:
+        with suppress(Exception):  # The store forgets the commit.
+            options = client.storage.options()
+            await asyncio.to_thread(
+                write_deltalake, "gs://lake/t", table({"id": [1]}), storage_options=options
+            )
+    await client.close()
+    assert any(each.startswith("PUT") for each in seen)
+    assert all(each.split()[1].startswith(f"{settings['endpoint']}/lake") for each in seen)
+
+
+@pytest.mark.parametrize(
+    ("url", "grant", "expected"),
+    [
+        (
+            "s3://lake",
+            {"s3.access-key-id": "k", "s3.secret-access-key": "s", "s3.session-token": "t"},
+            "x-amz-security-token: t\r",
+        ),
+        ("gs://lake", {"gcs.oauth2.token-expires-at": "1", "gcs.oauth2.token": "t"}, "Bearer t\r"),
+        (
+            "az://shop/lake",
+            {"adls.sas-token.shop2": "sig=x", "adls.sas-token.shop.dfs.core.windows.net": "sig=t"},
+            "sig=t ",
+        ),
+    ],
+)
+async def test_a_vended_token_reaches_the_store(
+    endpoint: Any, url: str, grant: dict[str, str], expected: str
+) -> None:
+    from molecule.connectors.iceberg._files import Files
+    from molecule.connectors.iceberg._vended import VendedFiles
+
+    settings, seen = endpoint
+    storage = a_client("delta", json.dumps({"url": url, "anonymous": True, **settings})).storage
+    await storage.open()
+    files = VendedFiles(
+        Files(storage, asyncio.get_running_loop()), storage.bucket, {"": grant}, dict
+    )
+    await asyncio.to_thread(files.write, f"{files.root}/a", b"-")
+    (request,) = seen
+    assert expected in request
 
 
 async def test_a_store_must_have_a_certificate_that_is_trusted(tmp_path: Path) -> None:

@@ -1,0 +1,83 @@
+"""Delta tables on Azurite, the emulator of Azure Blob Storage."""
+
+import base64
+import hmac
+import json
+from email.utils import formatdate
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from molecule import sdk
+from molecule.sdk import testing
+from tests.connectors.programs import Program, accepts, free_port
+
+pytestmark = pytest.mark.server
+
+SERVERS = Path(__file__).parents[3] / ".servers"
+KEY = b"a-test-only-word"
+ENCODED_KEY = base64.b64encode(KEY).decode()
+
+
+@pytest.fixture
+async def azurite(tmp_path, monkeypatch):
+    """The URL of a server with the account `shop` and the container `lake`."""
+    script, port = SERVERS / "azurite/node_modules/.bin/azurite-blob", free_port()
+    assert script.exists(), "run `./dev servers azurite` first"
+    monkeypatch.setenv("AZURITE_ACCOUNTS", f"shop:{ENCODED_KEY}")
+    options = f"--disableTelemetry --skipApiVersionCheck --blobHost 127.0.0.1 --blobPort {port}"
+    program = Program(
+        [SERVERS / "node24/bin/node", script, *options.split()], tmp_path, port, accepts
+    )
+    try:
+        await program.start()
+        await create_container(url := f"http://127.0.0.1:{port}")
+        yield url
+    finally:
+        await program.kill()
+
+
+async def create_container(url):
+    headers = {"x-ms-date": formatdate(usegmt=True), "x-ms-version": "2023-11-03"}
+    lines = [
+        "PUT",
+        *[""] * 11,
+        *map(":".join, headers.items()),
+        "/shop/shop/lake",
+        "restype:container",
+    ]
+    signature = base64.b64encode(hmac.digest(KEY, "\n".join(lines).encode(), "sha256")).decode()
+    headers["Authorization"] = f"SharedKey shop:{signature}"
+    url += "/shop/lake?restype=container"
+    async with aiohttp.request(
+        "PUT", url, headers=headers, skip_auto_headers=["Content-Type"]
+    ) as response:
+        assert response.status == 201
+
+
+async def append_and_read(url, count):
+    settings = {
+        "url": "az://shop/lake/in",
+        "endpoint": f"{url}/shop",
+        "tls": "off",
+        "credential": "key",
+    }
+    client = testing.make_client("delta", json.dumps(settings), {"key": ENCODED_KEY})
+    step = "{type: delta.%s, connection: lake, table: t}"
+    await client.open()
+    try:
+        for number in range(count):
+            await testing.run_operation(client, step % "write", {"id": number}, key=str(number))
+        await testing.run_operation(client, step % "maintain", {})
+        return (await testing.run_operation(client, step % "read", {})).values
+    finally:
+        await client.close()
+
+
+async def test_azurite_needs_the_emulator_mode(azurite, monkeypatch):
+    with pytest.raises(sdk.StepError, match="ignores startFrom"):
+        await append_and_read(azurite, 1)
+    monkeypatch.setenv("AZURITE_BLOB_STORAGE_URL", azurite)
+    monkeypatch.setenv("AZURE_STORAGE_USE_EMULATOR", "true")
+    assert sorted(row["id"] for row in await append_and_read(azurite, 12)) == list(range(12))
