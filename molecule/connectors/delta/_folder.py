@@ -109,7 +109,7 @@ class TableFolder:
 
     async def _check_listing_offsets(self, probe: str) -> None:
         listing = self._storage.store.list(self._path, offset=f"{probe}z", chunk_size=1)
-        if any(file["path"] <= probe for file in await anext(aiter(listing), ())):
+        if any(file["path"] <= probe for file in await anext(aiter(listing), None) or ()):
             raise sdk.refused(
                 f"{self.name}: the store ignores startFrom in listings, so the log would be "
                 "misread; for Azurite, set AZURE_STORAGE_USE_EMULATOR=true and "

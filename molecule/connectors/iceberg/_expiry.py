@@ -21,8 +21,8 @@ from molecule.connectors.iceberg._files import is_own_file
 RECENT_SNAPSHOTS: Final = "molecule.recent-snapshots"
 """The table property that lets writes expire snapshots. It can raise their default maximum."""
 _MAX_SNAPSHOTS: Final = "molecule.max-snapshots"
-_MAX_SNAPSHOTS_DEFAULT: Final = 300
-"""Every commit reads and rewrites the whole list of snapshots."""
+_MAX_SNAPSHOTS_DEFAULT: Final = 150
+"""Every commit reads and rewrites the whole list. This covers five days of hourly writes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,10 +17,15 @@ SERVERS = Path(__file__).parents[3] / ".servers"
 QUERY = "import chdb, sys; print(chdb.query(sys.argv[1], 'JSONEachRow'))"
 
 
-def output_of(program, *arguments):
+def output_of(program, *arguments, cwd=None):
     assert (SERVERS / program).exists(), "run `./dev servers chdb trino` first"
     done = subprocess.run(
-        [SERVERS / program, *arguments], capture_output=True, text=True, check=False, timeout=800
+        [SERVERS / program, *arguments],
+        capture_output=True,
+        text=True,
+        check=False,
+        cwd=cwd,
+        timeout=800,
     )
     assert done.returncode == 0, done.stderr
     return [json.loads(line) for line in done.stdout.splitlines() if line]
@@ -28,7 +33,7 @@ def output_of(program, *arguments):
 
 def clickhouse_rows(function, folder):
     query = f"SELECT * FROM {function}('{folder}') ORDER BY id"
-    return output_of("chdb/bin/python", "-c", QUERY, query)
+    return output_of("chdb/bin/python", "-c", QUERY, query, cwd=folder)
 
 
 def rows_after_java_expiry(*lakes):
