@@ -176,6 +176,16 @@ def test_sqlite_attaches_only_files_under_a_root(tmp_path):
             {"account": "A-b", "user": "u", "database": "d"},
             "a-b.snowflakecomputing.com:443",
         ),
+        (
+            "iceberg",
+            {
+                "url": "s3://b",
+                "endpoint": "https://h:9",
+                "catalog": "https://c",
+                "vended_credentials": True,
+            },
+            "h:9 c:443",
+        ),
         ("delta", {"url": "s3://b", "endpoint": "https://h:9", "anonymous": True}, "h:9"),
         ("smb", {"root": r"\\H\share\in", "user": "u"}, "h:445"),
         ("smb", {"root": "smb://[fd00::1]/share", "user": "u", "port": 9}, "fd00::1:9"),

@@ -112,8 +112,7 @@ class TableFolder:
         if any(file["path"] <= probe for file in await anext(aiter(listing), None) or ()):
             raise sdk.refused(
                 f"{self.name}: the store ignores startFrom in listings, so the log would be "
-                "misread; for Azurite, set AZURE_STORAGE_USE_EMULATOR=true and "
-                "AZURITE_BLOB_STORAGE_URL on the nodes",
+                "misread; if it is Azurite, upgrade it to 3.37 or later",
                 "rejected",
             )
 

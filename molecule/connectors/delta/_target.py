@@ -40,7 +40,6 @@ _VERSION_TAKEN: Final = re.compile(
     r"(Failed to commit transaction|Invalid table version): \d+$|version \d+ already exists"
 )
 """S3 also reports this, with status 409, while a competing commit is in progress and invisible."""
-_WAIT_STEP_S: Final = 0.05
 
 
 class DeltaTarget:
@@ -104,10 +103,8 @@ class DeltaTarget:
                 except (DeltaError, OSError) as error:
                     # The log shows whether this was a conflict, or even came after the commit.
                     self._table = self._folder.load()
-                    if _version(self._table) == version:
-                        if not _VERSION_TAKEN.search(str(error)):
-                            raise
-                        time.sleep(attempt * _WAIT_STEP_S)
+                    if _version(self._table) == version and not _VERSION_TAKEN.search(str(error)):
+                        raise
                 else:
                     if table is None:
                         del self._table

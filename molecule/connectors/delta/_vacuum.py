@@ -46,7 +46,8 @@ def vacuum(folder: TableFolder, table: "DeltaTable", keep_s: float, warnings: li
     }
     if not candidates:
         return 0
-    logged, needed_anywhere = set(), set()
+    logged: set[str] = set()
+    needed_anywhere: set[str] = set()
     for path, is_retained in History(folder, now_s - keep_s).files():
         key = _comparable(path)
         if is_retained and OUTSIDE.search(key):

@@ -19,7 +19,7 @@ _PROPERTIES: Final = {
     RECENT_SNAPSHOTS: "50",
     TableProperties.METADATA_DELETE_AFTER_COMMIT_ENABLED: "true",
 }
-_UNSUPPORTED: Final = (400, 406, 501)
+_UNSUPPORTED: Final = (400, 406)
 
 
 def start_table(
@@ -36,7 +36,7 @@ def start_table(
     with suppress(exceptions.TableAlreadyExistsError):
         try:
             return catalog.create_table_transaction(identifier, schema, **options)
-        except (exceptions.RESTError, NotImplementedError) as error:
+        except exceptions.RESTError as error:
             if http_status(error) not in _UNSUPPORTED:
                 raise
         # AWS Glue neither stages a creation nor chooses a location.

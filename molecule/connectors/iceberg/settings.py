@@ -22,7 +22,7 @@ CATALOG_FIELDS: Final = {
     ),
     "catalog_credential": sdk.Field.credential(
         "Bearer token, OAuth2 client secret, AWS secret access key or Google service account key "
-        "for a REST catalog. With `sigv4` and `google`, it defaults to `credential`."
+        "for a REST catalog."
     ),
     "client_id": sdk.Field.text(
         "OAuth2 client ID or AWS access key ID for a REST catalog.", required=False
@@ -78,9 +78,6 @@ class CatalogSettings:
         self.region = settings.optional_text("region")
         self.headers = settings.text_map("catalog_headers")
         self.uses_vended_credentials = settings.boolean("vended_credentials")
-        if self.auth in ("sigv4", "google") and not self.credential and not self.client_id:
-            self.credential = settings.optional_text("credential")
-            self.client_id = settings.optional_text("access_key")
         if self.uses_vended_credentials and (
             not self.is_rest or settings.text("url").startswith("/")
         ):

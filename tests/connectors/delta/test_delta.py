@@ -336,6 +336,27 @@ async def test_a_store_without_conditional_writes_is_refused(table, monkeypatch)
         await table.run("maintain")
 
 
+async def test_an_azure_store_that_ignores_listing_offsets_is_refused(tmp_path):
+    names = []
+
+    async def respond(request):
+        if request.method == "PUT":
+            names.append(request.path.removeprefix("/lake/"))
+            return web.Response(status=201 if len(names) == 1 else 409, headers={"ETag": "1"})
+        return web.Response(
+            text=f"<EnumerationResults><Blobs><Blob><Name>{names[0]}</Name><Properties>"
+            "<Last-Modified>Wed, 21 Oct 2015 07:28:00 GMT</Last-Modified>"
+            "<Content-Length>1</Content-Length><Content-Type>text/plain</Content-Type>"
+            "</Properties></Blob></Blobs></EnumerationResults>"
+        )
+
+    async with RawTestServer(respond) as store:
+        settings = {"url": "az://shop/lake", "endpoint": str(store.make_url("")), "tls": "off"}
+        async with delta_lakes.opened(tmp_path, anonymous=True, **settings) as client:
+            with pytest.raises(sdk.StepError, match="ignores startFrom"):
+                await Table(tmp_path, client).run("write", {"id": 1})
+
+
 async def test_a_commit_is_repeated_after_status_409(server):
     refused = set()
 

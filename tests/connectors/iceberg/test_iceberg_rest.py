@@ -151,6 +151,7 @@ async def test_glue(gateway: Glue, lake: Lake, monkeypatch: pytest.MonkeyPatch) 
     settings = rest_settings(
         gateway.server, catalog_auth="sigv4", region="us-east-1", warehouse="1"
     )
+    settings |= {"client_id": seaweedfs_server.KEY, "catalog_credential": "env:S3_SECRET"}
     with monkeypatch.context() as patch:
         for name in ("PROFILE", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN"):
             patch.setenv(f"AWS_{name}", "of-the-machine")

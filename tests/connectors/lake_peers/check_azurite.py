@@ -9,7 +9,6 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from molecule import sdk
 from molecule.sdk import testing
 from tests.connectors.programs import Program, accepts, free_port
 
@@ -75,9 +74,5 @@ async def append_and_read(url, count):
         await client.close()
 
 
-async def test_azurite_needs_the_emulator_mode(azurite, monkeypatch):
-    with pytest.raises(sdk.StepError, match="ignores startFrom"):
-        await append_and_read(azurite, 1)
-    monkeypatch.setenv("AZURITE_BLOB_STORAGE_URL", azurite)
-    monkeypatch.setenv("AZURE_STORAGE_USE_EMULATOR", "true")
+async def test_appends_beyond_a_checkpoint_and_maintenance(azurite):
     assert sorted(row["id"] for row in await append_and_read(azurite, 12)) == list(range(12))
