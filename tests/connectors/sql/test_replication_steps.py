@@ -172,3 +172,11 @@ async def test_a_cascade_writes_only_the_affected_rows(servers, tmp_path, action
             right = sorted(tuple(row.values()) for row in await stage.source.rows(table))
             assert await copy(stage, target="replica", table=table) == right
         assert await copy(stage, target="replica", table="v") == before
+
+
+@pytest.mark.parametrize("target", ["delta", "replica"])
+async def test_a_computed_number_may_start_whole_or_null(stage, target):
+    await stage.deploy([mapped(id="id", a="1 / at", b="at > 1 ? at / 8"), stage.write(target)])
+    await stage.catch_up()
+    await stage.catch_up("UPDATE pay SET at = 2 WHERE id = 2")
+    assert await copy(stage, target=target) == [(1, 1, None), (2, 0.5, 0.25)]

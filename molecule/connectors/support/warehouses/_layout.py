@@ -114,10 +114,15 @@ def _choose(
 ) -> dict[str, Any]:
     """Return an Arrow field for each of these columns whose type can be known."""
     stated = (survey.settings.columns, table.source.columns if table.source else {})
-    choices = {}
+    choices, computed = {}, _computed_classes(survey, table, fields)
     for column, names in fields.items():
         given = [each[name] for each in stated for name in names if each.get(name)]
         seen = {declared for name in names for declared in table.fields.get(name, ())}
+        if column in computed and not given and not any(seen):
+            if not computed[column]:
+                continue
+            if computed[column] <= {int, float}:
+                given = [field_types.Family.FLOAT.value]
         choices[column] = TypeChoice(
             types, set(given[:1]) or seen, survey.conversions(table, column)
         )
@@ -128,3 +133,20 @@ def _choose(
                 open_[name].observe(values)
     chosen = {column: choice.field(column) for column, choice in choices.items()}
     return {column: one for column, one in chosen.items() if one is not None}
+
+
+def _computed_classes(
+    survey: Survey, table: TableInput, fields: Mapping[str, list[str]]
+) -> dict[str, set[type]]:
+    """Return the classes of the values of each computed column, apart from null.
+
+    An expression has one type of number, so whole results do not rule out later fractions.
+    """
+    computed = table.source.computed if table.source else ()
+    columns = {name: at for at, names in fields.items() for name in names if name in computed}
+    classes: dict[str, set[type]] = {column: set() for column in columns.values()}
+    for changes in survey.changes(table) if columns else ():
+        for name, cells in changes.rows.fields().items():
+            if name in columns:
+                classes[columns[name]] |= set(map(type, cells.values)) - {type(None)}
+    return classes

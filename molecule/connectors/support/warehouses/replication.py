@@ -45,6 +45,8 @@ class ReplicatedTable:
     """The position of the execution among those of the table."""
     scope: Scope | None = None
     """The stored rows that a merge deletes, unless it has them."""
+    computed: Sequence[str] = ()
+    """The columns that steps compute, and whose later values a new column must also hold."""
 
     def to_json(self) -> dict[str, Any]:
         """Return the value for the field `REPLICATION`."""
@@ -57,6 +59,7 @@ class ReplicatedTable:
             "state": self.state,
             "number": self.number,
             **({"scope": list(self.scope)} if self.scope else {}),
+            **({"computed": list(self.computed)} if self.computed else {}),
         }
 
     @classmethod
@@ -65,7 +68,7 @@ class ReplicatedTable:
         try:
             mode, key = WriteMode(value["mode"]), tuple(value["key"])
             scope = Scope(*value["scope"]) if "scope" in value else None
-            order = value.get("state", ""), value.get("number", 0), scope
+            order = value.get("state", ""), value.get("number", 0), scope, value.get("computed", ())
             return cls(value["table"], mode, key, dict(value["columns"]), value["changes"], *order)
         except (KeyError, TypeError, ValueError):
             message = f"the property {TRIGGER_PROPERTY}.{REPLICATION} does not describe a table"

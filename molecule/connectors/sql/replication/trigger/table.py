@@ -285,6 +285,8 @@ class Table:
             fields = dict(zip(state.key, to.key, strict=False))
             order = {**order, "rows": {"key": fields, "has_steps": to.has_steps}}
             facts["step"] = to.step
+            if self.is_captured:
+                write = replace(write, computed=sorted(to.columns.keys() - to.copies.values()))
             if scope := order.get("scope"):
                 field = to.copies.get(scope[0], "")
                 order["scope"] = [scope[0] if field else "", scope[1]]
