@@ -60,6 +60,8 @@ from tests.bench.loads import jobs as load_jobs
 from tests.bench.loads import overhead
 from tests.bench.migration import workloads as migration
 from tests.bench.peer import comparison, executions, installer, restate_install
+from tests.bench.replication import backlog as replica_backlog
+from tests.bench.replication import idle_tables, transaction
 from tests.bench.schemas import workload as schemas
 from tests.company import processes as company_processes
 from tools import performance_page, performance_tables
@@ -141,6 +143,9 @@ _SELF_CONTAINED: Final = {
     overhead.NAME: overhead.measure,
     "company": company.measure,
     leader.NAME: leader.measure,
+    replica_backlog.NAME: replica_backlog.measure,
+    transaction.NAME: transaction.measure,
+    idle_tables.NAME: idle_tables.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -182,11 +187,14 @@ _DESCRIPTIONS: Final = {
     "company": "CPU, memory, isolation, recovery and deployment with 2,000 processes",
     "leader": "the throughput ceiling of one leader with 50 simulated worker nodes",
     "lists": "the console's lists with 2,000 processes and 500,000 executions",
+    "replica-backlog": "replicating a million changes, beside a native subscription (one node)",
+    "replica-transaction": "memory for replicating a transaction of 5,000,000 rows (one node)",
+    "replica-tables": "CPU time for replicating 1,000 tables, of which 10 change (one node)",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""
 _WORKLOAD_HELP: Final = "workloads (W1, W2 and so on are aliases, in this order):\n" + "".join(
-    f"  {name:18}{description}\n" for name, description in _DESCRIPTIONS.items()
+    f"  {name:21}{description}\n" for name, description in _DESCRIPTIONS.items()
 )
 
 
@@ -300,6 +308,11 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
     parser.add_argument(
         "--pending", type=int, help="size of `backlog` (default: 100,000, or 6,000 with --quick)"
     )
+    parser.add_argument(
+        "--percent",
+        type=int,
+        help="size of the `replica-` workloads (default: 100, or 2 with --quick)",
+    )
     parser.add_argument("--plot", type=Path, metavar="FILE", help="draw `scaling` in FILE as SVG")
     _add_bulk_options(parser)
     _add_company_options(parser)
@@ -315,7 +328,7 @@ def _parse_arguments(words: list[str] | None = None) -> argparse.Namespace:
     for job in bulk_jobs.JOBS:
         if set(arguments.job or ()) == {job.process} and not job.allows(max(arguments.rows or [0])):
             parser.error(f"--rows must be at most {job.rows_max:,} for {job.process}")
-    for option in ("runs", "seconds", "rounds"):
+    for option in ("runs", "seconds", "rounds", "percent"):
         if (value := getattr(arguments, option)) is not None and value < 1:
             parser.error(f"--{option} must be at least 1")
     if arguments.plot and (arguments.peer or growth.NAME not in (arguments.only or _ALL)):
@@ -484,6 +497,7 @@ def _run(words: list[str]) -> None:
         processes=arguments.processes
         or (30 if arguments.quick else company_processes.DEFAULT_SIZE),
         parts=tuple(arguments.part or ()),
+        percent=arguments.percent or (2 if arguments.quick else 100),
     )
     commands = {None: _run_workloads, "restate": _compare_with_restate, "dlt": _compare_with_dlt}
     (commands[arguments.peer] if arguments.loads is None else _compare_loads)(arguments, scale)

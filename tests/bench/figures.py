@@ -23,6 +23,12 @@ class Scale:
     """The size of `company`."""
     parts: tuple[str, ...] = ()
     """The parts of `company` to run, or none to run all."""
+    percent: int = 100
+    """The size of the `replica-` workloads."""
+
+    def share_of(self, full_size: int) -> int:
+        """Return `percent` of a number of rows or tables."""
+        return full_size * self.percent // 100
 
     @property
     def pairs(self) -> int:

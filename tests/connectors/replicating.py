@@ -69,7 +69,8 @@ class Replica(FakeCluster):
 
     def lag_ms(self, table):
         source = SourceState.decode(self.groups[replicated_tables.source_group(*NAMES)].name)
-        return self.clock_ms - source.current_at_ms[table]
+        listed = self.progress(replicated_tables.names_group(*NAMES)).name
+        return self.clock_ms - source.table_times(listed)[table]
 
     def approve(self, table, column):
         self.orders[replicated_tables.approval_group(*NAMES, table, column)] += 1

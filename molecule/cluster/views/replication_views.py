@@ -68,7 +68,9 @@ def lags_ms(
 
 def _tables(state: ClusterState, name: DeploymentName) -> dict[str, TableProgress]:
     source = state.groups.get(GroupId(replicated_tables.source_group(*name)))
-    current_at_ms = SourceState.decode(source.name if source else "").current_at_ms
+    listed = state.groups.get(GroupId(replicated_tables.names_group(*name)))
+    stored = SourceState.decode(source.name if source else "")
+    current_at_ms = stored.table_times(listed.name if listed else "")
     return {
         table: TableProgress(TableState.decode(group.name), group, at_ms)
         for table, at_ms in sorted(current_at_ms.items())

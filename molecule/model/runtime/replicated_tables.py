@@ -3,7 +3,8 @@
 Each table has a group, to which its executions belong. One more group describes the source.
 """
 
-from dataclasses import asdict, dataclass, field, fields, replace
+from collections import Counter
+from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from typing import Any, Final, Self
 from urllib.parse import quote
@@ -33,7 +34,7 @@ class Phase(StrEnum):
 class _Record:
     def encode(self) -> str:
         """Return the record as the `name` of its group."""
-        return orjson.dumps(asdict(self)).decode()
+        return orjson.dumps(self).decode()
 
     @classmethod
     def decode(cls, name: str) -> Self:
@@ -166,6 +167,8 @@ class SourceState(_Record):
     """For every known table, the time before which all its changes are in the target. Until the
     first load ends, it is the time at which the table was found.
     """
+    common_at_ms: int | None = None
+    """From rules version 10, the time of each table in `names_group` that `current_at_ms` omits."""
     matched_patterns: list[str] = field(default_factory=list)
     """The `exclude` and `hash` patterns that have ever matched a column."""
     position: Any = None
@@ -175,10 +178,28 @@ class SourceState(_Record):
     log: str = ""
     """Identifies one uninterrupted reading of the log."""
 
+    def table_times(self, listed: str) -> dict[str, int]:
+        """Return the time of every known table, given the record of `names_group`."""
+        if self.common_at_ms is None:
+            return self.current_at_ms
+        return dict.fromkeys(orjson.loads(listed or "[]"), self.common_at_ms) | self.current_at_ms
+
+    def without_idle_tables(self) -> "SourceState":
+        """Return the state with one time for most tables, all of which must be in `names_group`."""
+        counts = Counter(self.current_at_ms.values())
+        common = max(counts, key=counts.__getitem__, default=None)
+        others = {name: at_ms for name, at_ms in self.current_at_ms.items() if at_ms != common}
+        return replace(self, current_at_ms=others, common_at_ms=common)
+
 
 def source_group(environment: str, process: str) -> str:
     """Return the id of the group that holds the `SourceState`."""
     return f"{environment}/{process}/replication"
+
+
+def names_group(environment: str, process: str) -> str:
+    """Return the id of the group that lists the known tables as a JSON array."""
+    return f"{source_group(environment, process)}/tables"
 
 
 def shared_name(process: str, table: str) -> str:

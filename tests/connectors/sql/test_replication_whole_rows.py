@@ -1,9 +1,18 @@
 """Changes from PostgreSQL arrive as whole rows, with the values that a load would give them."""
 
+from unittest.mock import patch
+
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql.replication.trigger import change_log, replicator, table, whole_rows
+from molecule.connectors.sql.replication.catalog_fingerprint import read_fingerprint
+from molecule.connectors.sql.replication.trigger import (
+    change_log,
+    replicator,
+    table,
+    table_set,
+    whole_rows,
+)
 from tests.components import postgresql_server
 from tests.components.builders import a_client
 from tests.connectors.replicating import HASH_KEY, Replica
@@ -140,3 +149,38 @@ async def test_a_slow_target_holds_back_the_log_and_is_not_loaded_again(replica,
     replica.while_waiting = [(), ("UPDATE a SET body = ''",)]
     assert (await replica.sync(polls=10))[1:] == [("a", "merge", 1)] * 6
     await assert_merged_like_a_load(replica)
+
+
+async def test_the_fingerprint_changes_with_definitions_and_not_with_rows(replica, postgresql):
+    seen = [await read_fingerprint(replica.client, 60)]
+    async with postgresql.client() as session:
+        await session.execute("DELETE FROM a; CREATE TEMP TABLE t (id serial PRIMARY KEY)")
+        assert await read_fingerprint(replica.client, 60) == seen[0]
+        for statement in (
+            "ALTER TABLE a RENAME body TO ssn",
+            "ALTER TABLE a RENAME ssn TO body",
+            "ALTER TABLE a ALTER body TYPE varchar",
+            "ALTER TABLE a DROP number",
+            "ALTER TABLE a DROP CONSTRAINT a_pkey",
+            "ALTER TABLE a REPLICA IDENTITY FULL",
+            "TRUNCATE a",
+            "CREATE TYPE mood AS ENUM ('x')",
+            "ALTER TYPE mood RENAME VALUE 'x' TO 'y'",
+            "CREATE PUBLICATION other",
+            "ALTER PUBLICATION other ADD TABLE a",
+        ):
+            await session.execute(statement)
+            seen.append(await read_fingerprint(replica.client, 60))
+            assert seen[-1] not in seen[:-1], statement
+
+
+async def test_an_idle_trigger_skips_the_catalog_and_still_notices_a_rename(replica):
+    await replica.sync("ALTER TABLE a ADD ssn text DEFAULT 'secret'", exclude=["a.ssn"])
+    with patch.object(table_set, "read_tables", wraps=table_set.read_tables) as read:
+        await replica.sync(polls=4)
+    assert read.call_count == 1
+    assert replica.lag_ms("a") < 1_000
+    rename = "ALTER TABLE a DROP body", "ALTER TABLE a RENAME ssn TO body"
+    replica.while_waiting = [(), (*rename, "UPDATE a SET number = 1")]
+    await replica.sync(polls=4)
+    assert (replica.state("a").held, replica.rows("a")[0]) == (["body"], (1, "ab", 1))

@@ -40,6 +40,8 @@ class Publication:
 
     def __init__(self, client: Sql, name: str, timeout_s: float) -> None:
         self._client, self._name, self._timeout_s = client, name, timeout_s
+        self.needs_retry = False
+        """Whether a statement of the last `publish` failed."""
 
     async def check_unused(self) -> None:
         """Raise `StepError` if the server cannot capture changes, or the slot has an owner."""
@@ -74,6 +76,7 @@ class Publication:
 
         The `version` of a table gains its entry, because changes are missing between two entries.
         """
+        self.needs_retry = False
         errors, members = {}, await self._members()
         for oid in members.keys() - {table.oid for table in tables}:
             if members[oid]["entry"] and members[oid]["is_owner"]:
@@ -112,5 +115,6 @@ class Publication:
             async with self._client.write_transaction(call) as connection:
                 await connection.exec_driver_sql(statement)
         except StepError as error:
+            self.needs_retry = True
             message = f"{error.message}; have an administrator run `{statement}`"
             raise setup_error(message, "publication") from error

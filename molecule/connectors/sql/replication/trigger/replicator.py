@@ -15,6 +15,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final
 
+import orjson
+
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc.source_protocol import CascadedRows
 from molecule.connectors.sql.cdc.sources import is_position_lost
@@ -28,9 +30,11 @@ from molecule.connectors.sql.replication.trigger.stored_group import StoredGroup
 from molecule.connectors.sql.replication.trigger.table import Table
 from molecule.connectors.sql.replication.trigger.table_set import TableSet
 from molecule.model.errors import StepError
-from molecule.model.runtime.replicated_tables import Phase, SourceState, source_group
+from molecule.model.runtime.replicated_tables import Phase, SourceState, names_group, source_group
 
 _BUSY_POLL_MS: Final = 500
+_LOADING_POLL_MS: Final = 50
+"""Applies while further tables wait for the running loads."""
 _IDLE_POLL_MS: Final = 60_000
 _BUFFER_BYTES_MAX: Final = 16 * 1024 * 1024
 _BUFFER_MS_MAX: Final = 5 * 60_000
@@ -45,6 +49,7 @@ class Replicator:
     """One run of the trigger."""
 
     _group: StoredGroup
+    _names: StoredGroup
     _stored: SourceState
 
     def __init__(self, settings: Settings, context: TriggerContext, client: Sql) -> None:
@@ -69,7 +74,9 @@ class Replicator:
         progress = await context.group(group)
         self._group = StoredGroup(context, group, progress)
         self._stored = SourceState.decode(progress.name)
-        await self._tables.restore(self._stored)
+        group = names_group(context.environment, context.process)
+        self._names = StoredGroup(context, group, await context.group(group))
+        await self._tables.restore(self._stored, self._names.name)
         try:
             await self._open_log()
             await self._refresh()
@@ -208,8 +215,9 @@ class Replicator:
             and now_ms - table.state.loaded_at_ms < _SLOW_LOAD_MS
         )
         may_start = any(loads[table.state.step] < _LOADS_MAX for table, _ in self._due(now_ms))
-        if may_start:
-            await self._refresh()
+        if not may_start:
+            return
+        await self._refresh()
         for table, plan in self._due(now_ms):
             if table.state.is_load_due or plan.method is Method.FULL:
                 step = table.state.step
@@ -220,8 +228,10 @@ class Replicator:
 
     def _due(self, now_ms: int) -> list[tuple[Table, Plan]]:
         """Return the tables to read, starting with the one that has waited longest."""
-        tables = sorted(self._tables, key=lambda table: table.state.loaded_at_ms)
-        return [(one, one.plan) for one in tables if one.plan and self._read_due_ms(one) <= now_ms]
+        due = [
+            (one, one.plan) for one in self._tables if one.plan and self._read_due_ms(one) <= now_ms
+        ]
+        return sorted(due, key=lambda each: each[0].state.loaded_at_ms)
 
     def _read_due_ms(self, table: Table) -> float:
         plan, state = table.plan, table.state
@@ -252,11 +262,12 @@ class Replicator:
     def _delay_ms(self) -> float:
         now_ms = self._context.now_ms()
         due_ms: list[float] = [self._log_due_ms if self._log else now_ms + self._settings.every_ms]
-        for table in self._tables:
-            # An execution that has been open for long is checked less often.
-            wait_ms = (now_ms - table.state.read_at_ms) / 10
-            at_ms = now_ms + wait_ms if table.open else self._read_due_ms(table)
-            due_ms.append(max(at_ms, now_ms + _BUSY_POLL_MS))
+        read_due_ms = min(map(self._read_due_ms, self._tables), default=math.inf)
+        due_ms.append(max(read_due_ms, now_ms + _BUSY_POLL_MS))
+        poll_ms = _LOADING_POLL_MS if read_due_ms <= now_ms else _BUSY_POLL_MS
+        # An execution that has been open for long is checked less often.
+        ages_ms = (now_ms - table.active_at_ms for table in self._tables if table.open)
+        due_ms += [now_ms + max(age_ms / 10, poll_ms) for age_ms in ages_ms]
         return min(max(min(due_ms) - now_ms, 0), _IDLE_POLL_MS)
 
     async def _commit(self) -> None:
@@ -267,7 +278,11 @@ class Replicator:
             self._stored,
             current_at_ms={table.name: table.current_at_ms for table in tables},
             matched_patterns=tables.matched_patterns,
+            common_at_ms=None,
         )
+        names = orjson.dumps(sorted(stored.current_at_ms)).decode()
+        if names == self._names.name:
+            stored = stored.without_idle_tables()
         if log is not None:
             waiting = [table.checkpoint for table in tables if table.checkpoint]
             waiting += self._cascades.checkpoints()
@@ -275,6 +290,8 @@ class Replicator:
             position = self._failover.encode(oldest.stored) if self._failover else oldest.stored
             stored = replace(stored, position=position)
         await self._store(stored)
+        if self._context.destinations_of is not None:  # Every node knows rules version 10.
+            await self._names.write(names)
         if log is not None:
             log.confirm(stored.position)
 

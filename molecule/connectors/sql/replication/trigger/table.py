@@ -91,7 +91,7 @@ class Table:
 
     async def save(self) -> None:
         """Commit the state if it has changed."""
-        if self.state != self._saved:
+        if self.state is not self._saved:
             await self._group.write(self.state.encode())
             self._saved = self.state
 
@@ -179,6 +179,11 @@ class Table:
                 self._set(failures=0)
             if not self.open:
                 self.current_at_ms = max(self.current_at_ms, state.read_at_ms)
+
+    @property
+    def active_at_ms(self) -> int:
+        """The time of the last read or success."""
+        return max(self.state.read_at_ms, self._succeeded_at_ms or 0)
 
     @property
     def needs_pause(self) -> bool:

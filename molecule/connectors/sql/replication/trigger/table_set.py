@@ -7,6 +7,7 @@ from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc.session import setup_error
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replication.catalog import SourceTable, read_tables
+from molecule.connectors.sql.replication.catalog_fingerprint import read_fingerprint
 from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.trigger import plans
 from molecule.connectors.sql.replication.trigger.plans import Plan
@@ -36,14 +37,16 @@ class TableSet:
         """May adjust a table's definition before its plan is chosen."""
         self._all_names: set[str] = set()
         """The names of the source's tables, including those that are not selected."""
+        self._settled_fingerprint = ""
+        """Identifies the catalog, if planning for it again would change nothing."""
 
     def __iter__(self) -> Iterator[Table]:
         return iter(self._tables.values())
 
-    async def restore(self, stored: SourceState) -> None:
+    async def restore(self, stored: SourceState, listed: str) -> None:
         """Read the state of the known tables."""
         self.matched_patterns = stored.matched_patterns
-        for name, current_at_ms in stored.current_at_ms.items():
+        for name, current_at_ms in stored.table_times(listed).items():
             table = self._tables[name] = await Table.read(self._context, name)
             table.current_at_ms = current_at_ms
 
@@ -81,7 +84,24 @@ class TableSet:
 
     async def refresh(self, publication: Publication | None, log: str) -> None:
         """Give each table its current columns and plan, or the reason why it has none."""
+        fingerprint = await read_fingerprint(self._client, self._settings.timeout_s)
+        if fingerprint and fingerprint == self._settled_fingerprint:
+            return
         found = await self.read_catalog()
+        if not fingerprint and publication is None:
+            fingerprint = repr((found, sorted(self._all_names)))
+            if fingerprint == self._settled_fingerprint:
+                return
+        before = [table.state for table in self]
+        await self._plan(found, publication, log)
+        # The decisions for one table affect those for others in the next pass.
+        is_settled = before == [table.state for table in self]
+        is_settled &= publication is None or not publication.needs_retry
+        self._settled_fingerprint = fingerprint if is_settled else ""
+
+    async def _plan(
+        self, found: dict[str, SourceTable], publication: Publication | None, log: str
+    ) -> None:
         planned = self._choose_plans(await self._select(found))
         chosen = [copy for plan in planned for copy in await self._copies(plan)]
         for table in {one for one in self if one.state.origin} - {one for one, _ in chosen}:

@@ -1,0 +1,1 @@
+"""Workloads that replicate PostgreSQL tables with `sql.replicate`."""
