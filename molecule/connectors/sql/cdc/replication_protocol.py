@@ -11,6 +11,10 @@ from contextlib import suppress
 from typing import Any, Final
 
 _BUFFERED_BYTES_MAX: Final = 1024 * 1024
+_GATHER_S: Final = 0.002
+_GATHER_BYTES: Final = 32 * 1024
+"""After a shorter read, messages gather in the socket for a moment."""
+_WAL_DATA: Final = ord("w")
 _CLOSE_TIMEOUT_S: Final = 2.0
 _HEADER: Final = struct.Struct("!cI")
 _STATUS_UPDATE: Final = struct.Struct("!cQQQq?")
@@ -28,6 +32,7 @@ class ReplicationProtocol(asyncio.Protocol):
         self._transport: asyncio.Transport = connection._transport  # noqa: SLF001 - asyncpg has no accessor
         self._transport.set_protocol(self)
         self._unparsed = bytearray()
+        self._needed_bytes = 0
         self._page: Page = []
         self._page_bytes = 0
         self._is_paused = False
@@ -59,9 +64,9 @@ class ReplicationProtocol(asyncio.Protocol):
                 async with asyncio.timeout(timeout_s):
                     await self._has_news.wait()
         page, self._page, self._page_bytes = self._page, [], 0
-        if self._is_paused and not self._transport.is_closing():
+        if self._is_paused:
             self._is_paused = False
-            self._transport.resume_reading()
+            self._resume()
         return page
 
     def check(self) -> None:
@@ -89,20 +94,20 @@ class ReplicationProtocol(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Split the received bytes into messages."""
-        unparsed, start = self._unparsed, 0
-        unparsed += data
-        while len(unparsed) - start >= _HEADER.size:
-            kind, length = _HEADER.unpack_from(unparsed, start)
-            end = start + 1 + length
-            if end > len(unparsed):
-                break
-            self._handle(kind, bytes(unparsed[start + _HEADER.size : end]))
-            start = end
-        del unparsed[:start]
-        self._page_bytes += start
-        if self._page and self._page_bytes >= _BUFFERED_BYTES_MAX and not self._is_paused:
-            self._is_paused = True
+        self._unparsed += data
+        if len(self._unparsed) < self._needed_bytes:
+            return
+        parsed_bytes = self._parse(bytes(self._unparsed))
+        del self._unparsed[:parsed_bytes]
+        self._page_bytes += parsed_bytes
+        if self._page:
+            self._has_news.set()
+            # The server sends each message by itself, and a read for each would be costly.
             self._transport.pause_reading()
+            self._is_paused = self._page_bytes >= _BUFFERED_BYTES_MAX
+            if not self._is_paused:
+                delay_s = _GATHER_S if len(data) < _GATHER_BYTES else 0
+                asyncio.get_running_loop().call_later(delay_s, self._resume)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Record the loss, unless the server gave a reason first."""
@@ -114,10 +119,30 @@ class ReplicationProtocol(asyncio.Protocol):
             self._has_news.clear()
             await self._has_news.wait()
 
+    def _resume(self) -> None:
+        if not self._is_paused and not self._transport.is_closing():
+            self._transport.resume_reading()
+
+    def _parse(self, content: bytes) -> int:
+        """Handle the complete messages, and return their length."""
+        start, size, header_bytes = 0, len(content), _HEADER.size
+        read_header, append = _HEADER.unpack_from, self._page.append
+        self._needed_bytes = 0
+        while (body := start + header_bytes) <= size:
+            kind, length = read_header(content, start)
+            end = start + 1 + length
+            if end > size:
+                self._needed_bytes = end - start
+                break
+            if kind == b"d" and content[body] == _WAL_DATA:
+                append(content[body + _WAL_DATA_HEADER_BYTES : end])
+            else:
+                self._handle(kind, content[body:end])
+            start = end
+        return start
+
     def _handle(self, kind: bytes, body: bytes) -> None:
-        if kind == b"d" and body[:1] == b"w":
-            self._page.append(body[_WAL_DATA_HEADER_BYTES:])
-        elif kind == b"d" and body[:1] == b"k":
+        if kind == b"d" and body[:1] == b"k":
             self._page.append(int.from_bytes(body[1:9], "big"))
         elif kind == b"W":
             self._is_streaming = True
