@@ -128,6 +128,13 @@ async def test_an_online_schema_change_leaks_nothing_and_the_table_continues(rep
         replica.lag_ms("_a_new")
 
 
+@pytest.mark.parametrize("replica", ["mariadb"], indirect=True)
+async def test_columns_generated_from_an_excluded_one_are_held(replica):
+    columns = "ADD hint text AS (left(NOTE, 1)), ADD loud text AS (upper(hint)), ADD n int AS (-id)"
+    await replica.sync(f"ALTER TABLE a {columns}", exclude=["a.note"])
+    assert (replica.state("a").held, replica.rows("a")) == (["hint", "loud"], [(1, -1)])
+
+
 async def test_a_shadow_column_takes_the_place_of_an_excluded_one(replica):
     await replica.sync("ALTER TABLE a ADD n int DEFAULT 7", exclude=["a.note"])
     assert await replica.sync("ALTER TABLE a ADD _pgroll_new_note text DEFAULT 'secret'") == []

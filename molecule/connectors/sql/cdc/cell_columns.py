@@ -1,5 +1,6 @@
 """Convert the cells of PostgreSQL's log by column, to the values that a query returns."""
 
+from binascii import unhexlify
 from collections.abc import Sequence
 from typing import Final
 
@@ -12,6 +13,7 @@ from molecule.model.encoding.columns import Column, Kind
 _TYPES: Final = {
     **STABLE_TYPES,
     16: "bool",
+    17: "bytea",
     20: "int8",
     21: "int2",
     23: "int4",
@@ -25,11 +27,13 @@ _COPY_NULL: Final = rb"\N"
 def convert(cells: Sequence[bytes | None], type_oid: int, declared: str) -> Column | None:
     """Return the column, or None if only the server can parse its cells."""
     name = _TYPES.get(type_oid, "")
-    if name == "text":
+    if "text" in (name, declared):  # An enum is declared as text.
         return Column(_texts(cells), Kind.TEXT, declared)
     if name in ("json", "jsonb"):
         parsed = [cell and json_nulls.load_cell(cell) for cell in cells]
         return json_nulls.column_of(parsed, declared, list(map(document_value, parsed)))
+    if name == "bytea" and all(cell is None or cell.startswith(rb"\x") for cell in cells):
+        return Column([cell and unhexlify(cell[2:]) for cell in cells], declared=declared)
     if name not in CONVERTERS:
         return None
     # The remaining types have no character that `COPY` escapes.

@@ -1,6 +1,7 @@
 """Read the definitions of a database's tables, with the types that their documents have."""
 
 import asyncio
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
@@ -88,7 +89,7 @@ _MYSQL_TABLES: Final = """
     WHERE table_schema = DATABASE() AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')
 """
 _MYSQL_COLUMNS: Final = """
-    SELECT table_name, column_name, column_key, data_type, column_type
+    SELECT table_name, column_name, column_key, data_type, column_type, generation_expression
     FROM information_schema.columns WHERE table_schema = DATABASE() ORDER BY ordinal_position
 """
 _MYSQL_TYPES: Final = {
@@ -138,7 +139,7 @@ class SourceTable:
     column_ids: dict[str, str] = field(default_factory=dict)
     type_oids: dict[str, int] = field(default_factory=dict)
     generated: dict[str, set[str]] = field(default_factory=dict)
-    """The columns from which PostgreSQL computes each generated column."""
+    """The columns from which each generated column is computed."""
     oid: int = 0
     version: str = ""
     """Changes when the rows may have changed in a way that the log does not show."""
@@ -213,13 +214,34 @@ def _mysql(connection: "Connection", includes: _Filter) -> list[SourceTable]:
             table.capture_obstacle = "it is system-versioned"
         table.version = table.created = str(created)
         table.server_id = server_id
-    for name, column, index, kind, declared in connection.exec_driver_sql(_MYSQL_COLUMNS):
+    expressions: dict[str, dict[str, str]] = {}
+    for name, column, index, kind, declared, expression in connection.exec_driver_sql(
+        _MYSQL_COLUMNS
+    ):
         if name in tables:
             tables[name].columns[column] = mysql_type(kind, declared)
             tables[name].version += declared
             if index == "PRI":
                 tables[name].key.append(column)
+            if expression:
+                expressions.setdefault(name, {})[column] = expression
+    for name, own in expressions.items():
+        tables[name].generated = _mysql_inputs(own, list(tables[name].columns))
     return list(filter(includes, tables.values()))
+
+
+def _mysql_inputs(expressions: dict[str, str], names: list[str]) -> dict[str, set[str]]:
+    """Return the columns that each expression may use, directly or through an earlier one.
+
+    The catalog lists no dependencies, so an unusual name, which may be escaped, always counts.
+    """
+    inputs: dict[str, set[str]] = {}
+    unusual = {name for name in names if not re.fullmatch(r"\w+", name, re.ASCII)}
+    for column, expression in expressions.items():
+        words = set(re.findall(r"\w+", expression.lower()))
+        used = unusual | {name for name in names if name.lower() in words}
+        inputs[column] = used.union(*(inputs.get(name, ()) for name in used)) - {column}
+    return inputs
 
 
 def mysql_type(kind: str, declared: str) -> str:

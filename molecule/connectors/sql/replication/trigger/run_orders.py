@@ -24,8 +24,10 @@ from molecule.model.runtime.replicated_tables import TableState
 
 _CHUNK_CHANGES: Final = 1_000
 """Other tasks of the worker run after this many changes."""
-_CELLS_MAX: Final = 2_000_000
+_CELLS_MAX: Final = 3_000_000
 """Bounds the memory for decoded rows."""
+_CELLS_PER_CHANGE: Final = 8
+"""A change itself takes as much memory as this many cells."""
 _EVENT_NAME_BYTES_MAX: Final = 8 * 1024 * 1024
 _ENVELOPE_BYTES: Final = 100
 
@@ -46,7 +48,7 @@ class RunOrders:
         rows = WholeRows(
             self.open_session, self.plan.source, self.state, transactions, keeps_history=as_events
         )
-        count_max = _CELLS_MAX // len(names)
+        count_max = _CELLS_MAX // (len(names) + _CELLS_PER_CHANGE)
         if as_events:
             count_max = _EVENT_NAME_BYTES_MAX // (_ENVELOPE_BYTES + len(str(list(names))))
         changes: list[RowChange] = []

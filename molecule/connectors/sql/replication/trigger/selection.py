@@ -122,7 +122,7 @@ def _protected(state: TableState) -> set[str]:
 
 def _reviewed_inputs(table: SourceTable, known: TableState, name: str) -> set[str]:
     """Return the protected inputs with which a generated column is already held or replicated."""
-    if known.column_ids.get(name) != table.column_ids[name]:
+    if name not in known.source_columns or known.column_ids.get(name) != table.column_ids.get(name):
         return set()
     return set(known.protected_inputs.get(name, _protected(known)))
 
