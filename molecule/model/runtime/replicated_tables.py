@@ -4,7 +4,7 @@ Each table has a group, to which its executions belong. One more group describes
 """
 
 from collections import Counter
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Final, Self
 from urllib.parse import quote
@@ -40,7 +40,7 @@ class _Record:
     def decode(cls, name: str) -> Self:
         """Reverse `encode`, ignoring the fields of later releases."""
         stored = orjson.loads(name or "{}")
-        return cls(**{one.name: stored[one.name] for one in fields(cls) if one.name in stored})
+        return cls(**{one: stored[one] for one in cls.__dataclass_fields__ if one in stored})
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ async def measure(figures: Figures, scale: Scale, folder: Path) -> None:
     """Apply the same changes before and after the idle tables are created and loaded."""
     count = max(2 * _CHANGING, scale.share_of(1_000))
     tables = [f"orders_{number}" for number in range(count)]
-    seconds, spent = (6 if scale.is_quick else 30), []
+    seconds, spent = (6 if scale.is_quick else 20), []
     async with testbed.running(folder) as bed:
         for start, stop in ((0, _CHANGING), (_CHANGING, count)):
             added = tables[start:stop]

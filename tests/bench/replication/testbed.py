@@ -1,5 +1,6 @@
 """One node, a source server and a target server, with the checks that make a result valid."""
 
+import asyncio
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
@@ -98,7 +99,7 @@ class Testbed:
             lags = [one["lag_ms"] for one in status["tables"] if one["state"] == "replicating"]
             return (len(lags) == len(status["tables"]) >= count and max(lags) <= allowed_ms) or None
 
-        pause_s = max(0.2, count / 500)
+        pause_s = max(0.2, count / 250)
         await poll_until(is_current, what=f"{name} to catch up", within_s=WITHIN_S, pause_s=pause_s)
 
     def cpu_seconds(self) -> Counter[str]:
@@ -116,7 +117,10 @@ class Testbed:
     async def verify_sql(self, tables: Sequence[str], database: str = "postgres") -> None:
         digest = f"sum(hashtextextended(ROW({', '.join(_COLUMNS)})::text, 0))"
         queries = [f"SELECT count(*), {digest} FROM {table}" for table in tables]
-        if await self.target.run(*queries, database=database) != await self.source.run(*queries):
+        copied, original = await asyncio.gather(
+            self.target.run(*queries, database=database), self.source.run(*queries)
+        )
+        if copied != original:
             raise Disturbed(f"the target database {database} differs from the source")
 
     async def verify_iceberg(self, table: str) -> None:

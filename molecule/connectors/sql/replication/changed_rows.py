@@ -26,7 +26,9 @@ def pack(operation: str, page: Page, count: int) -> dict[str, Any]:
 
 def count(order: Mapping[str, Any]) -> int:
     """Return the number of changes in an order."""
-    return sum(page["count"] for page in order.get("pages", ())) + len(order.get("changes", ()))
+    return sum(int(page["count"]) for page in order.get("pages", ())) + len(
+        order.get("changes", ())
+    )
 
 
 def pages(order: Mapping[str, Any], table: TableState) -> Iterator[tuple[str, Page]]:
