@@ -1,12 +1,18 @@
 """Read the tables of an `sql.replicate` trigger from its groups."""
 
-from typing import NamedTuple
+from functools import lru_cache
+from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import GroupId, ProcessName
 from molecule.model.runtime import replicated_tables, version_traits
 from molecule.model.runtime.replicated_tables import Phase, SourceState, TableState
+
+# The leader reports every table's lag each second, and most tables are idle.
+_CACHED_TABLES: Final = 4_096
+_table_group: Final = lru_cache(_CACHED_TABLES)(replicated_tables.table_group)
+_NOT_COPIED: Final = (Phase.HELD, Phase.DROPPED)
 
 
 class TableProgress(NamedTuple):
@@ -19,7 +25,7 @@ class TableProgress(NamedTuple):
     @property
     def is_copied(self) -> bool:
         """Whether the target is expected to follow the source."""
-        return self.table.phase not in (Phase.HELD, Phase.DROPPED)
+        return self.table.phase not in _NOT_COPIED
 
     def lag_ms(self, now_ms: int) -> int | None:
         """Return the age of the target's data, or None if the table is not copied."""
@@ -60,19 +66,31 @@ def lags_ms(
     if version_traits.REPLICATES not in version.traits:
         return {}
     return {
-        table: lag_ms
-        for table, progress in _tables(state, name).items()
-        if (lag_ms := progress.lag_ms(now_ms)) is not None
+        table: max(0, now_ms - at_ms)
+        for table, group, at_ms in _groups(state, name)
+        if _phase(group.name) not in _NOT_COPIED
     }
 
 
 def _tables(state: ClusterState, name: DeploymentName) -> dict[str, TableProgress]:
+    return {
+        table: TableProgress(TableState.decode(group.name), group, at_ms)
+        for table, group, at_ms in _groups(state, name)
+    }
+
+
+@lru_cache(_CACHED_TABLES)
+def _phase(stored: str) -> str:
+    return TableState.decode(stored).phase
+
+
+def _groups(state: ClusterState, name: DeploymentName) -> list[tuple[str, Group, int]]:
     source = state.groups.get(GroupId(replicated_tables.source_group(*name)))
     listed = state.groups.get(GroupId(replicated_tables.names_group(*name)))
     stored = SourceState.decode(source.name if source else "")
     current_at_ms = stored.table_times(listed.name if listed else "")
-    return {
-        table: TableProgress(TableState.decode(group.name), group, at_ms)
+    return [
+        (table, group, at_ms)
         for table, at_ms in sorted(current_at_ms.items())
-        if (group := state.groups.get(GroupId(replicated_tables.table_group(*name, table))))
-    }
+        if (group := state.groups.get(GroupId(_table_group(*name, table))))
+    ]
