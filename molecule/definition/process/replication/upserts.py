@@ -9,6 +9,8 @@ from molecule.definition.process.model import StepNode
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.syntax.safe_yaml import YamlNode
 
+_SHARED_FIELDS = ("table", "new_columns", "rounding", "ambiguous_dates", "time_offsets")
+
 
 def as_write(step: StepNode, parser: StepParser) -> StepNode:
     """Return the equivalent write, or else the step itself."""
@@ -19,7 +21,7 @@ def as_write(step: StepNode, parser: StepParser) -> StepNode:
     def scalar(text: str) -> YamlNode:
         return YamlNode("scalar", *place, text, text)
 
-    items = {name: scalar(step.config.text(name)) for name in ("table", "new_columns")}
+    items = {name: scalar(step.config.text(name)) for name in _SHARED_FIELDS}
     items["key"] = YamlNode("list", *place, elements=list(map(scalar, step.config.texts("match"))))
     spec, defaults = component.spec, replace(parser.defaults, settings=[])
     node = defaults.fill(YamlNode("map", *place, items=items), "step", component.type, spec.fields)
