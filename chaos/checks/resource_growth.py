@@ -1,7 +1,7 @@
 """Check that the resource usage of a long run levels off."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from statistics import median
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from statistics import median, quantiles
 from typing import Final
 
 MINUTES_MIN: Final = 30
@@ -21,7 +21,13 @@ def violations(node: str, samples: Sequence[Mapping[str, float]]) -> Iterator[st
     """Compare the last third of the samples with the middle third. The first is the warm-up."""
     third = len(samples) // 3
     for resource, noise in _NOISE.items():
-        before = median(sample[resource] for sample in samples[third:-third])
-        after = median(sample[resource] for sample in samples[-third:])
+        level = _lower_quartile if resource == "descriptors" else median
+        before = level(sample[resource] for sample in samples[third:-third])
+        after = level(sample[resource] for sample in samples[-third:])
         if after - before > max(noise, before * _RELATIVE_GROWTH_MAX):
             yield f"growth: {resource} of {node} rose from {before:.0f} to {after:.0f}"
+
+
+def _lower_quartile(values: Iterable[float]) -> float:
+    """Return a level that a leak raises, but an occasional on-demand worker does not."""
+    return quantiles(values)[0]
