@@ -512,6 +512,11 @@ class ProcessDefinition:
         """The versioned settings that the files leave at their defaults."""
         return tuple(setting for setting in self.versioned_settings if setting.is_omitted)
 
+    @property
+    def written_steps(self) -> tuple[StepNode, ...]:
+        """The top-level steps without the implicit conditions of a replication."""
+        return (self.steps[0], *self.row_shape.steps) if self.row_shape else self.steps
+
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""
         return tuple(sorted({self.trigger.type, *(step.type for step in self.all_steps())}))

@@ -55,3 +55,10 @@ def test_version_1_keeps_events_for_the_steps_that_may_read_them(steps, has_rows
 def test_version_1_refuses_a_mask_that_events_would_bypass():
     (finding,) = built(MASK, WRITE, SEND, language=1).findings
     assert "shape: events" in finding.hint
+
+
+def test_the_written_steps_have_no_implicit_conditions():
+    steps = built(MASK, WRITE).definitions["p"].written_steps
+    assert [(step.id, step.when) for step in steps] == [
+        (n, None) for n in ("read", "mask", "write")
+    ]
