@@ -28,7 +28,7 @@ def flowchart(process: ProcessDefinition) -> str:
     """Return the Mermaid text of a process."""
     chart = _Chart()
     trigger = chart.node("([{}])", [process.name, f"{process.trigger.type} trigger"], [])
-    if exits := chart.sequence(process.steps, [_Exit(trigger)]):
+    if exits := chart.sequence(process.written_steps, [_Exit(trigger)]):
         chart.node("([{}])", ["end"], exits)
     return "\n".join(["flowchart TD", *(f"  {line}" for line in chart.lines)])
 
