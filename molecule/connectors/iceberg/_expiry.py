@@ -21,8 +21,7 @@ from molecule.connectors.iceberg._files import is_own_file
 RECENT_SNAPSHOTS: Final = "molecule.recent-snapshots"
 """The table property that lets writes expire snapshots. It can raise their default maximum."""
 _MAX_SNAPSHOTS: Final = "molecule.max-snapshots"
-_MAX_SNAPSHOTS_DEFAULT: Final = 150
-"""Every commit reads and rewrites the whole list. This covers five days of hourly writes."""
+_MANY_SNAPSHOTS: Final = 1_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +33,7 @@ class Retention:
     count_max: int | None
 
     @classmethod
-    def of(cls, table: Table, keep_ms: int | None) -> "Retention":
+    def of(cls, table: Table, keep_ms: int | None, default_max: int = 0) -> "Retention":
         """Read a table's settings. Raises `StepError` if one is malformed."""
         age_ms = _whole_number(table, TableProperties.MAX_SNAPSHOT_AGE_MS)
         count_min = _whole_number(table, TableProperties.MIN_SNAPSHOTS_TO_KEEP)
@@ -48,8 +47,8 @@ class Retention:
                 age_ms = max(branch.max_snapshot_age_ms, keep_ms or 0)
         if age_ms is None:
             age_ms = TableProperties.MAX_SNAPSHOT_AGE_MS_DEFAULT
-            if count_max is None and recent is not None:
-                count_max = max(recent, _MAX_SNAPSHOTS_DEFAULT)
+            if count_max is None and recent is not None and default_max:
+                count_max = max(recent, default_max)
         return cls(age_ms, count_min or 1, count_max)
 
 
@@ -75,6 +74,11 @@ def plan_expiry(
     aged = {id_ for id_, end_ms in _end_times(table).items() if end_ms <= now_ms - retention.age_ms}
     kept = 1 + max((rank for rank, id_ in enumerate(history) if id_ not in aged), default=0)
     kept = max(min(kept, retention.count_max or kept), retention.count_min)
+    if kept > _MANY_SNAPSHOTS and retention.count_max is None:
+        expiry.warnings.append(
+            f"each commit rewrites a list of {kept} snapshots; to keep fewer, set `max_snapshots` "
+            f"on the write, or the table property {_MAX_SNAPSHOTS}"
+        )
     while held := holders.keys() & history[kept:]:
         if not (needed := held & origins(by_id[history[kept - 1]])):
             break

@@ -50,7 +50,7 @@ class Maintenance:
         self._has_ended = has_ended
         self._before_commit = before_commit
 
-    def after_write(self, table: Table, parent: Snapshot | None) -> None:
+    def after_write(self, table: Table, parent: Snapshot | None, max_snapshots: int) -> None:
         """Do a bounded amount of work after every tenth write, and after the first of an hour."""
         is_new_hour = parent and parent.timestamp_ms // _HOUR_MS < _now_ms() // _HOUR_MS
         if not is_new_hour and EffectKeys(table.properties).writes % _WRITES_BETWEEN_RUNS:
@@ -60,7 +60,7 @@ class Maintenance:
             Retention.of(table, None)  # Raises before anything has changed.
         self._compact(version, _small_files(version, by_tier=True))
         if RECENT_SNAPSHOTS in table.properties and _allows_cleanup(table):
-            expiry = self._expire(None)
+            expiry = self._expire(None, max_snapshots)
             if is_new_hour:
                 _log_warnings(table, expiry)
                 self._delete_unused(())
@@ -120,12 +120,12 @@ class Maintenance:
                 break
         return None
 
-    def _expire(self, retain_ms: int | None) -> Expiry:
+    def _expire(self, retain_ms: int | None, default_max: int = 0) -> Expiry:
         for _ in attempts(self._has_ended):
             version = self._load()
             table, now_ms = version.table, _now_ms()
             now_ms = max(now_ms, min(table.metadata.last_updated_ms, now_ms + _CLOCK_LEAD_MS_MAX))
-            retention = Retention.of(table, retain_ms)
+            retention = Retention.of(table, retain_ms, default_max)
             expiry = plan_expiry(table, retention, now_ms, partial(_origins, version))
             if not (ids := [snapshot.snapshot_id for snapshot in (*expiry.aged, *expiry.early)]):
                 return expiry

@@ -48,6 +48,7 @@ class IcebergTable:
         has_ended: threading.Event,
     ) -> None:
         self.compacts = True
+        self.max_snapshots = 0
         self._catalog = catalog
         self._storage = storage
         self._identifier = identifier
@@ -91,7 +92,7 @@ class IcebergTable:
                     maintenance = Maintenance(
                         self._load_existing, plan.before_commit, self._has_ended
                     )
-                    maintenance.after_write(version.table, version.snapshot)
+                    maintenance.after_write(version.table, version.snapshot, self.max_snapshots)
             except sdk.StepError as error:
                 _log.warning("iceberg_maintenance_failed", table=self._name, error=error.message)
         return version is not None

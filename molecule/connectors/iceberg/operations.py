@@ -17,7 +17,13 @@ from molecule.sdk import warehouses
         fields={
             "compact": sdk.Field.boolean(
                 "Combine small files and expire snapshots from time to time.", default=True
-            )
+            ),
+            "max_snapshots": sdk.Field.integer(
+                "Number of snapshots to keep at most, unless the table has its own retention "
+                "settings. 0 keeps all snapshots of five days.",
+                default=150,
+                maximum=1_000_000,
+            ),
         },
     ),
 )
@@ -31,6 +37,7 @@ class Write(warehouses.Write):
         """Give access to a table after this worker's earlier writes to it."""
         async with client.write_turn(name, call), client.open_table(name, call) as table:
             table.compacts = self.config.boolean("compact")
+            table.max_snapshots = self.config.integer("max_snapshots")
             yield table
 
 

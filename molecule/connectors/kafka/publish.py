@@ -48,6 +48,13 @@ from molecule.model.field_types import NO_TYPES
                 MODES,
                 default="auto",
             ),
+            "if_subject_encrypted": Field.choice(
+                "Whether to `fail` or `warn` if the subject's latest version has an "
+                "[encryption rule](avro-protobuf.md#encryption-rules) that the step's own schema "
+                "lacks.",
+                ("fail", "warn"),
+                default="fail",
+            ),
             "subject": Field.template(
                 "Registry subject of the message value. Default: `TOPIC-value`.", required=False
             ),
@@ -111,8 +118,9 @@ class KafkaPublish:
         self._subject = config.optional_template("subject")
         mode = config.text("registry")
         key_format, key_schema = key_settings(config)
-        self._values = Serializer(self._content.writer, mode)
-        self._keys = Serializer(BodyWriter(key_format, key_schema), mode)
+        is_strict = config.text("if_subject_encrypted") == "fail"
+        self._values = Serializer(self._content.writer, mode, is_strict=is_strict)
+        self._keys = Serializer(BodyWriter(key_format, key_schema), mode, is_strict=is_strict)
         self._has_text_keys = key_format == "text"
         self._uses_registry = self._values.uses_registry or self._keys.uses_registry
         self.waits_out_outages = self._uses_registry
@@ -161,17 +169,17 @@ class KafkaPublish:
 
     async def _serialize(self, client: Kafka, body: Any, call: CallContext) -> Any:
         """Return the request's body with the final bytes of its key and value."""
-        topic, registry = body["topic"], client.registry
+        topic, registry, warnings = body["topic"], client.registry, list[str]()
         subject = body.get("subject") or f"{topic}-value"
         # If the step's own timeout expired here, the unsent message would be in doubt.
         left_s = min(call.timeout_s, call.deadline - asyncio.get_running_loop().time())
         try:
             async with asyncio.timeout(left_s / 2):
-                key = await self._keys.finish(body["key"], registry, f"{topic}-key")
-                content = await self._values.finish(body["content"], registry, subject)
+                key = await self._keys.finish(body["key"], registry, f"{topic}-key", warnings)
+                content = await self._values.finish(body["content"], registry, subject, warnings)
         except TimeoutError:
             raise no_answer("the schema registry timed out", "unreachable", sent=False) from None
-        return {**body, "key": key, "content": content}
+        return {**body, "key": key, "content": content, "warnings": "".join(warnings)}
 
     async def perform(self, client: Kafka, request: Request, call: CallContext) -> Reply:
         """Publish the message and wait until all in-sync replicas have stored it."""
@@ -190,7 +198,7 @@ class KafkaPublish:
             ),
         )
         partition, offset = await client.publish(message, call)
-        detail = f"{message.topic}/{partition}: {offset}"
+        detail = f"{message.topic}/{partition}: {offset}{body.get('warnings', '')}"
         return Reply(({"topic": message.topic, "partition": partition, "offset": offset},), detail)
 
 

@@ -7,7 +7,7 @@ see them. Snowflake itself refuses to drop a column that a row access policy use
 # ruff: noqa: S608 - names are quoted
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.connectors.snowflake._session import Session
@@ -52,10 +52,12 @@ def create_successor(
     if moved and (protected := _protected(session, table, moved)):
         raise refused(
             f"{table} needs other columns, and the values of {', '.join(protected)} could lose "
-            "their tags or masking policies; change its columns yourself to "
+            "their masking policies; change its columns yourself to "
             + ", ".join(f"{name} {type_}" for name, type_ in wanted.items()),
             "statement",
         )
+    new_types = {name: wanted[name] for name in added}
+    tagging = list(_tag_clauses(session, table, moved, new_types)) if moved else []
     alter, clustering = f"ALTER TABLE {successor}", statements.clustering()
     required = [name for name, column in kept.items() if column["null?"] != "Y"]
     for sql in (
@@ -65,6 +67,7 @@ def create_successor(
         f"{alter} ADD COLUMN {_PLACEHOLDER} BOOLEAN",
         *(f"{alter} DROP COLUMN {quote(one['name'])}" for one in dropped),
         *(statements.add_column(successor, name) for name in added),
+        *(f"{alter} {clause}" for clause in tagging),
         f"{alter} DROP COLUMN {_PLACEHOLDER}",
         *(f"{alter} ALTER COLUMN {quote(name)} DROP NOT NULL" for name in required),
         *([alter + clustering] if clustering else []),
@@ -73,14 +76,30 @@ def create_successor(
 
 
 def _protected(session: Session, table: TableName, columns: _Described) -> list[str]:
-    """Return those of the columns that have a policy, or a tag of their own, which may have one."""
-    functions = f"{quote(table.database)}.INFORMATION_SCHEMA"
-    literal = "'" + str(table).replace("\\", "\\\\").replace("'", "''") + "'"
+    """Return those of the columns that have a policy, directly or through a tag."""
     rows = session.run(
-        f"SELECT REF_COLUMN_NAME AS NAME FROM TABLE({functions}.POLICY_REFERENCES("
-        f"REF_ENTITY_NAME => {literal}, REF_ENTITY_DOMAIN => 'TABLE')) UNION ALL "
-        f"SELECT COLUMN_NAME FROM TABLE({functions}.TAG_REFERENCES_ALL_COLUMNS("
-        f"{literal}, 'TABLE')) WHERE LEVEL = 'COLUMN'"
+        f"SELECT REF_COLUMN_NAME AS NAME FROM TABLE({quote(table.database)}.INFORMATION_SCHEMA."
+        f"POLICY_REFERENCES(REF_ENTITY_NAME => {_literal(table)}, REF_ENTITY_DOMAIN => 'TABLE'))"
     )
     names = {row["name"] for row in rows}
     return [one["name"] for one in columns if one.get("policy name") or one["name"] in names]
+
+
+def _tag_clauses(
+    session: Session, table: TableName, dropped: _Described, added: Mapping[str, ColumnType]
+) -> Iterator[str]:
+    """Give a dropped column's tags to the column with its name, or else to those with its type."""
+    types = {one["name"]: ColumnType.parse(one["type"]).name for one in dropped}
+    for row in session.run(
+        f"SELECT * FROM TABLE({quote(table.database)}.INFORMATION_SCHEMA."
+        f"TAG_REFERENCES_ALL_COLUMNS({_literal(table)}, 'TABLE')) WHERE LEVEL = 'COLUMN'"
+    ):
+        old = row["column_name"]
+        tag = ".".join(quote(row[f"tag_{part}"]) for part in ("database", "schema", "name"))
+        renamed = [one for one in added if one not in types and added[one].name == types.get(old)]
+        for name in [old] if old in added else renamed:
+            yield f"MODIFY COLUMN {quote(name)} SET TAG {tag} = {_literal(row['tag_value'])}"
+
+
+def _literal(value: object) -> str:
+    return "'" + str(value).replace("\\", "\\\\").replace("'", "''") + "'"

@@ -276,6 +276,27 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="step",
+        types=("iceberg.write",),
+        path="max_snapshots",
+        version_1=0,
+        version_2=150,
+        release_0_5=0,
+        effect="With a limit, the commits of a busy table stay fast, but its history is shorter "
+        "than five days.",
+    ),
+    Default(
+        owner="step",
+        types=("kafka.publish",),
+        path="if_subject_encrypted",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="warn",
+        effect="With `fail`, nothing is published to a subject whose latest version requires "
+        "encryption.",
+        applies=lambda step: not step.items.keys().isdisjoint(("schema", "key_schema")),
+    ),
+    Default(
+        owner="step",
         types=("dedup", "diff"),
         path="protect",
         version_1="declared",
@@ -304,6 +325,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `rows`, a step that cannot be right on changed rows is refused. With `auto`, "
         "its process gets change events.",
         applies=lambda trigger: _text(trigger, "method") != "full",
+    ),
+    Default(
+        owner="trigger",
+        types=("sql.replicate",),
+        path="generated_columns",
+        version_1="skip",
+        version_2="include",
+        release_0_5="skip",
+        effect="With `include`, the generated columns of PostgreSQL reach the target.",
+        applies=lambda trigger: _text(trigger, "method") == "cdc",
     ),
     Default(
         owner="options",

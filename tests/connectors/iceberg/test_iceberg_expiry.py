@@ -1,6 +1,7 @@
 """Snapshot expiry in tables that other engines also read, tag and maintain."""
 
 import time
+from threading import Event
 
 import pytest
 from pyiceberg.table.snapshots import ancestors_of
@@ -35,13 +36,23 @@ def detached(lake):
 
 
 async def test_the_oldest_snapshots_expire_unless_the_table_states_an_age(lake, monkeypatch):
-    monkeypatch.setattr(_expiry, "_MAX_SNAPSHOTS_DEFAULT", 2)
+    async def after_write(max_snapshots):
+        def work(target):
+            maintenance = _maintenance.Maintenance(target._load_existing, lambda: None, Event())
+            maintenance.after_write(lake.table(), None, max_snapshots)
+
+        await lake.use(work)
+        return lake.history()
+
+    monkeypatch.setattr(_maintenance, "_WRITES_BETWEEN_RUNS", 1)
+    monkeypatch.setattr(_expiry, "_MANY_SNAPSHOTS", 3)
     ids = await write(lake, 4)
     lake.set_properties({"molecule.recent-snapshots": "1", AGE: "86400000"})
-    assert (await lake.maintain(None))["expired_snapshots"] == 0
+    assert await after_write(2) == ids
     lake.table().transaction().remove_properties(AGE).commit_transaction()
-    assert (await lake.maintain(None))["deleted_files"] == 0
-    assert lake.history() == ids[2:]
+    assert "a list of 4 snapshots" in (await lake.maintain(None))["warnings"][0]
+    assert await after_write(0) == ids
+    assert await after_write(2) == ids[2:]
 
 
 @pytest.mark.parametrize("by_write", [False, True])

@@ -85,10 +85,10 @@ class Topic:
     async def send(self, content: Any, key: Any = None, headers: Any = ()) -> None:
         await self.client.publish(Message("t", content, key, None, tuple(headers)), a_call())
 
-    async def publish(self, fields: str, value: Any) -> None:
+    async def publish(self, fields: str, value: Any) -> Any:
         step = process(step=f"type: kafka.publish, connection: k, topic: t, {fields}").steps[0]
         request = step.component.prepare(a_document(value), a_context())
-        await step.component.perform(self.client, request, a_call())
+        return await step.component.perform(self.client, request, a_call())
 
     async def consume(self, fields: str, count: int, bad: int = 0) -> list[Any]:
         trigger = process(f"type: kafka, connection: k, topics: t, {fields}").trigger.component
@@ -265,7 +265,7 @@ async def test_nothing_that_a_rule_encrypts_is_published(topic: Topic) -> None:
         for mode in ("latest", "register", "lookup"):
             fields = f"format: avro, schema: id, subject: {subject}, registry: {mode}"
             with pytest.raises(StepError, match="its rule hide requires encryption"):
-                await topic.publish(fields, {"id": 1})
+                await topic.publish(f"{fields}, if_subject_encrypted: fail", {"id": 1})
         assert len(versions) == 1
     add("untagged", schema=avro(), ruleSet=rules)
     add("disabled", schema=tagged, ruleSet={"domainRules": [rule | {"disabled": True}]})
@@ -275,6 +275,19 @@ async def test_nothing_that_a_rule_encrypts_is_published(topic: Topic) -> None:
     await topic.send(b"\0\0\0\0\1\2")
     assert [value["id"] for value in await topic.consume("format: avro", 3, 1)] == [2, 2, 2]
     assert "cannot decrypt" in topic.accepted.kept[0].reason
+
+
+async def test_version_1_still_publishes_an_older_schema_without_a_rule(topic: Topic) -> None:
+    fields = "format: avro, schema: id"
+    await topic.publish(fields, {"id": 1})
+    tagged = avro({"name": "ssn", "type": "string", "default": "", "confluent:tags": ["PII"]})
+    rule = {"name": "hide", "type": "ENCRYPT", "tags": ["PII"]}
+    topic.registry.add("t-value", schema=tagged, ruleSet={"domainRules": [rule]})
+    topic.client.registry._encryption_warnings.clear()
+    assert "t-value requires encryption" in (await topic.publish(fields, {"id": 2})).detail
+    with pytest.raises(StepError, match="its rule hide"):
+        await topic.publish(f"{fields}, if_subject_encrypted: fail", {"id": 3})
+    assert await topic.consume("format: avro", 2) == [{"id": 1}, {"id": 2}]
 
 
 async def test_json_schema_framing(topic: Topic) -> None:

@@ -369,6 +369,15 @@ async def test_a_reload_keeps_the_policies_of_the_columns_that_stay(server, clie
     assert server.policies["KEPT"] == {"SSN"}
 
 
+async def test_tags_follow_a_retyped_or_renamed_column(server, client):
+    await commit(client, "tagged", "1", {"N": [1], "CARD": ["a"]}, "replace")
+    server.tags["TAGGED"] = {"N": "'Ann''s'", "CARD": "'pii'"}
+    columns = {"N": ["one"], "PAN": ["b"], "AGE": [2]}
+    assert await commit(client, "tagged", "2", columns, "replace", resets_schema=True)
+    assert server.sql("SELECT n, pan, age FROM tagged") == [("one", "b", 2)]
+    assert server.tags["TAGGED"] == {"N": "'Ann''s'", "PAN": "'pii'"}
+
+
 @pytest.mark.parametrize(("mode", "clauses"), [("replace", 64), ("merge", 64), ("merge", 2)])
 async def test_omitted_fields_are_left_to_the_table(server, client, monkeypatch, mode, clauses):
     monkeypatch.setattr("molecule.connectors.snowflake._statements.UPDATE_CLAUSES_MAX", clauses)

@@ -145,6 +145,16 @@ async def test_an_upsert_deletes_its_own_rows_and_keeps_all_others(stage):
     await stage.catch_up()
     await stage.catch_up("DELETE FROM pay WHERE id = 1")
     assert await copy(stage, "id", target="replica") == [(2,), (9,)]
+    assert await stage.targets["replica"].tables() == ["pay"]
+
+
+@pytest.mark.parametrize(("language", "generated"), [(1, ()), (2, (6,))])
+async def test_generated_columns_arrive_from_version_2(stage, language, generated):
+    await stage.source.run("ALTER TABLE pay ADD twice integer GENERATED ALWAYS AS (at * 2) STORED")
+    await stage.deploy([stage.write("replica")], language=language)
+    await stage.catch_up()
+    await stage.catch_up("UPDATE pay SET at = 3")
+    assert (await copy(stage, target="replica"))[0] == (1, "US", "a", 3, *generated)
 
 
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])

@@ -166,3 +166,15 @@ async def test_a_late_error_fails_a_batch(server, tmp_path):
         server.script["[t]"] = [("count", 1), *results]
         load = target.load("type: sql.insert, table: t, exactly_once: true", rows)
         assert (await load.outcome()).state.upper() == state
+
+
+async def test_a_merge_without_the_ledger_updates_and_deletes(server, client):
+    server.script["[t]"] = [("count", 1)]
+    write = "{type: sql.write, connection: c, table: t, key: [Id], delete_when: Id = 8"
+    rows = [{"Id": 7, "Unit Price": 3}, {"Id": 8}]
+    async with refused("can only merge", ErrorClass.PERMANENT):
+        await performed(client, write + "}", rows)
+    await performed(client, write + ", exactly_once: false}", rows)
+    assert [values for _, values in server.containing("UPDATE [t]")] == [[3, 7]]
+    assert [values for _, values in server.containing("DELETE FROM [t]")] == [[8]]
+    assert not server.containing("molecule_effects")

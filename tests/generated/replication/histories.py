@@ -80,6 +80,7 @@ class Player:
             files=steps.FILES | {"processes/upkeep.yaml": maintenance},
             exclude=["people.ssn"],
             hash=["people.email"],
+            generated_columns="include",
         )
 
     def _values(self):

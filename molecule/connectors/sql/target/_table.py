@@ -21,7 +21,12 @@ from molecule.connectors.sql.schema.column_types import Guess
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.sql.target._transaction import PlanTransaction
-from molecule.connectors.sql.target.structure import Structure, read_structure, table_name
+from molecule.connectors.sql.target.structure import (
+    Structure,
+    is_fully_supported,
+    read_structure,
+    table_name,
+)
 from molecule.connectors.support.target_errors import no_answer
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses._to_arrow import to_array
@@ -43,7 +48,13 @@ _LISTED_VALUES_MAX: Final = 1_000
 class SqlTable:
     """One table for one call. Create and close it on the event loop."""
 
-    def __init__(self, client: Sql, name: str, call: CallContext, rounding: str) -> None:
+    def __init__(
+        self, client: Sql, name: str, call: CallContext, rounding: str, *, uses_ledger: bool = True
+    ) -> None:
+        if uses_ledger and not is_fully_supported(client.dialect):
+            fix = "set `key` and `exactly_once: false`, or use sql.upsert"
+            raise table_error(name, f"sql.write can only merge into this database; {fix}")
+        self._uses_ledger = uses_ledger
         self._client, self._name = client, table_name(client.dialect, name)
         if call.rolling_timeouts is not None:
             timeout_s = _SQLITE_TIMEOUT_S if isinstance(client.dialect, Sqlite) else call.timeout_s
@@ -52,7 +63,7 @@ class SqlTable:
         self._loop = asyncio.get_running_loop()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._structure = Structure()
-        self._is_closed = self._has_ledger = False
+        self._is_closed, self._lacks_ledger = False, uses_ledger
         self._checksum: int | None = None
 
     async def close(self) -> None:
@@ -93,7 +104,9 @@ class SqlTable:
             client.read_only(self._call) as reader,
         ):
             self._structure = await read_structure(dialect, reader, self._name)
-            self._has_ledger = await effect_ledger.exists(client, reader)
+            self._lacks_ledger = self._uses_ledger and not await effect_ledger.exists(
+                client, reader
+            )
 
     def _field(self, name: str) -> Any:
         declared, own = self._structure.declared[name], self._structure.own.get(name)
@@ -117,7 +130,7 @@ class SqlTable:
 
     async def _commit(self, plan: WritePlan) -> bool:
         schema = split_table_name(self._name)[0] if plan.creates else None
-        if schema or not self._has_ledger:
+        if schema or self._lacks_ledger:
             await self._prepare_database(schema)
         try:
             return await self._attempt(plan, defers_constraints=True)
@@ -129,7 +142,9 @@ class SqlTable:
     async def _attempt(self, plan: WritePlan, *, defers_constraints: bool) -> bool:
         client, call = self._client, self._call
         async with client.write_transaction(call) as connection:
-            attempt = PlanTransaction(client, connection, call, self._name, plan, self._rounding)
+            attempt = PlanTransaction(
+                client, connection, call, self._name, plan, self._rounding, self._uses_ledger
+            )
             is_new = await attempt.apply(defers_constraints=defers_constraints)
         self._checksum = attempt.stored_checksum
         return is_new
@@ -139,7 +154,8 @@ class SqlTable:
         from sqlalchemy import inspect
 
         async with self._client.write_transaction(self._call) as connection:
-            await effect_ledger.create(self._client, connection)
+            if self._uses_ledger:
+                await effect_ledger.create(self._client, connection)
             if schema and not await connection.run_sync(
                 lambda one: inspect(one).has_schema(schema)
             ):

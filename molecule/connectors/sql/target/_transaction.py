@@ -63,6 +63,7 @@ class PlanTransaction:
     name: str
     plan: WritePlan
     rounding: str
+    uses_ledger: bool
     stored_checksum: int | None = None
 
     async def apply(self, *, defers_constraints: bool) -> bool:
@@ -70,21 +71,32 @@ class PlanTransaction:
         client, connection, plan = self.client, self.connection, self.plan
         await replacement.lock_table(client, connection, self.name, self.call)
         plan.before_commit()
-        if await effect_ledger.is_claimed(client, connection, plan.effect_key):
-            stored = await stored_results.find_result(client.dialect, connection, plan.effect_key)
-            self.stored_checksum, plan.rejections.problems = stored or (None, {})
+        if self.uses_ledger and await self._is_repeat():
             return False
-        await effect_expiry.check_not_expired(client.dialect, connection, plan.effect_key)
         if not defers_constraints:
             await connection.exec_driver_sql("SET CONSTRAINTS ALL IMMEDIATE")
         plan.rejections.problems = {}
         await self._write()
+        if self.uses_ledger:
+            await self._record()
+        plan.before_commit()
+        return True
+
+    async def _is_repeat(self) -> bool:
+        client, connection, plan = self.client, self.connection, self.plan
+        if await effect_ledger.is_claimed(client, connection, plan.effect_key):
+            stored = await stored_results.find_result(client.dialect, connection, plan.effect_key)
+            self.stored_checksum, plan.rejections.problems = stored or (None, {})
+            return True
+        await effect_expiry.check_not_expired(client.dialect, connection, plan.effect_key)
+        return False
+
+    async def _record(self) -> None:
+        client, connection, plan = self.client, self.connection, self.plan
         await client.claim_effect_key(connection, plan.effect_key)
         if plan.rejections.problems or plan.mode is WriteMode.APPEND:
             result = [plan.checksum, plan.rejections.problems]
             await stored_results.store_result(client.dialect, connection, plan.effect_key, result)
-        plan.before_commit()
-        return True
 
     @property
     def _editor(self) -> TableEditor:
@@ -95,7 +107,8 @@ class PlanTransaction:
 
     async def _write(self) -> None:
         plan, table = self.plan, await self._structure(self.name)
-        await replacement.check_transactional(self._sender(self.name, table, ()).write.writer)
+        if self.uses_ledger:
+            await replacement.check_transactional(self._sender(self.name, table, ()).write.writer)
         types, is_new = await self._types(table), not table.columns
         if await self._extend(table, types):
             table = await self._structure(self.name)

@@ -44,11 +44,13 @@ class Structure:
     """The column in which MySQL would store the next number in place of 0."""
 
 
+def is_fully_supported(dialect: Dialect) -> bool:
+    """Return whether a write can also replace the database's tables and change their columns."""
+    return isinstance(dialect, Postgresql | Mysql | Sqlite)
+
+
 def table_name(dialect: Dialect, name: str) -> str:
     """Return the name that a table has in the database, or raise `StepError`."""
-    if not isinstance(dialect, Postgresql | Mysql | Sqlite):
-        problem = "sql.write supports PostgreSQL, MySQL, MariaDB and SQLite; use sql.upsert"
-        raise table_error(name, problem)
     parts = name.split(".")
     if name.count(".") > 1 or not all(parts) or not name.isprintable():
         raise table_error(repr(name), "the name must be `table` or `schema.table`")
@@ -68,6 +70,8 @@ async def read_structure(dialect: Dialect, connection: "AsyncConnection", table:
     columns, run = await dialect.read_columns(connection, table), connection.exec_driver_sql
     if not columns:
         return Structure()
+    if not is_fully_supported(dialect):
+        return Structure(columns, dict.fromkeys(columns, ""))
     editor, collated, renumbered = EDITORS[type(dialect)](connection, table), [], []
     rows: list[Any]
     if isinstance(dialect, Postgresql):

@@ -27,6 +27,11 @@ from molecule.model.errors import InvalidConfig
             "partition_by": Field.texts(
                 "Not supported. Create a partitioned table in the database.", required=False
             ),
+            "exactly_once": Field.boolean(
+                "Record each commit in `molecule_effects`. A merge by `key` can do without, and "
+                "then writes the same rows again after a failover.",
+                default=True,
+            ),
             "rounding": target_table.FIELDS["rounding"],
             **time_rules.FIELDS,
         },
@@ -41,6 +46,9 @@ class SqlWrite(Write):
             raise InvalidConfig(
                 "partition_by: sql.write creates no partitions; create the table in the database"
             )
+        self._uses_ledger = config.boolean("exactly_once")
+        if not self._uses_ledger and not config.texts("key"):
+            raise InvalidConfig("exactly_once: only a merge can be repeated safely; set `key`")
         self.time_rules = TimeRules.of(config)
         self._rounding = config.text("rounding")
 
@@ -56,7 +64,7 @@ class SqlWrite(Write):
         """Give access to a table, and roll back whatever is unfinished after the block."""
         from molecule.connectors.sql.target._table import SqlTable
 
-        table = SqlTable(client, name, call, self._rounding)
+        table = SqlTable(client, name, call, self._rounding, uses_ledger=self._uses_ledger)
         try:
             yield table
         finally:

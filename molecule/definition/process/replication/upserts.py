@@ -23,6 +23,7 @@ def as_write(step: StepNode, parser: StepParser) -> StepNode:
 
     items = {name: scalar(step.config.text(name)) for name in _SHARED_FIELDS}
     items["key"] = YamlNode("list", *place, elements=list(map(scalar, step.config.texts("match"))))
+    items["exactly_once"] = YamlNode("scalar", *place, value=False, text="false")
     spec, defaults = component.spec, replace(parser.defaults, settings=[])
     node = defaults.fill(YamlNode("map", *place, items=items), "step", component.type, spec.fields)
     config = parser.reader.config(node, spec.fields, step.path)

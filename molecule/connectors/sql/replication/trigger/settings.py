@@ -36,6 +36,7 @@ class Settings:
             holds_new_columns=config.text("new_columns") == "hold",
             prefix=config.optional_text("prefix") or "",
         )
+        self.skips_generated = config.text("generated_columns") == "skip"
         self.cursor = config.optional_text("cursor") or ""
         self.lookback: Any = config.anything("lookback")
         self.slot = config.optional_text("slot") or ""

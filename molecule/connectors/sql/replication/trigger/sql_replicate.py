@@ -50,6 +50,12 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
                 ("rows", "events", "auto"),
                 default="auto",
             ),
+            "generated_columns": Field.choice(
+                "Whether `cdc` should `include` or `skip` the generated columns of PostgreSQL, "
+                "which it must read from their tables.",
+                ("include", "skip"),
+                default="include",
+            ),
             "prefix": Field.text(
                 "Text before the name of each target table, such as `erp_`.", required=False
             ),

@@ -6,6 +6,7 @@ from dataclasses import replace
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.sql.cdc.session import setup_error
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable, read_tables
 from molecule.connectors.sql.replication.catalog_fingerprint import read_fingerprint
 from molecule.connectors.sql.replication.hashing import Hasher
@@ -173,6 +174,16 @@ class TableSet:
         selection, before = self._selection, table.state
         if self._unmatched and not before.source_columns:
             selection = replace(selection, holds_new_columns=True)
+        is_logical = self._settings.method is Method.CDC and isinstance(
+            self._client.dialect, Postgresql
+        )
+        if is_logical and self._settings.skips_generated:
+            for name in list(source.generated):
+                del source.columns[name], source.generated[name]
+                if not before.source_columns:
+                    self._context.report_warning(
+                        f"{table.name}.{name} is left out; set `generated_columns: include`"
+                    )
         state = await table.release_approved(selection.classify(source, before, known, protected))
         columns = state.columns
         table.state = replace(
