@@ -8,6 +8,7 @@ test("an operator reads and downloads balances", async ({ page, open, api }) => 
   await open("operator", `/executions/${execution}?tab=balance`);
   await expect(page.getByRole("row", { name: /^Total 1 / })).toBeVisible();
 
+  await page.getByRole("navigation", { name: "Main" }).getByText("Executions").click();
   await page.getByRole("link", { name: "Balances" }).click();
   await expect(page.getByRole("table", { name: "fulfil-order in staging" }).first()).toBeVisible();
   await expectAccessible(page);

@@ -1,6 +1,6 @@
 import AxeBuilder from "@axe-core/playwright";
 import { test as base, expect } from "@playwright/test";
-import type { Page } from "@playwright/test";
+import type { Locator, Page } from "@playwright/test";
 
 export { expect };
 
@@ -96,4 +96,19 @@ export async function expectAccessible(page: Page): Promise<void> {
     nodes.map((node) => `${id}: ${node.html.slice(0, 160)} ${node.failureSummary}`),
   );
   expect(found).toEqual([]);
+}
+
+/** Open every page that the navigation offers, and call `visit` with its address. */
+export async function visitPages(page: Page, visit: (href: string) => Promise<void>) {
+  const links = (name: string) => page.getByRole("navigation", { name }).getByRole("link").all();
+  async function follow(link: Locator) {
+    await link.click();
+    await expect(link).toHaveAttribute("aria-current", "page");
+    await loaded(page);
+    await visit((await link.getAttribute("href"))!);
+  }
+  for (const entry of await links("Main")) {
+    await follow(entry);
+    for (const link of (await links("Section")).slice(1)) await follow(link);
+  }
 }

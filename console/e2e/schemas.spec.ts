@@ -28,6 +28,7 @@ test("a sample becomes an edited, deployed schema", async ({ page, open, api }) 
   await page.getByRole("dialog").getByRole("button", { name: "Deploy", exact: true }).click();
   await page.getByRole("link", { name: "View deployed" }).click();
 
+  await page.getByRole("navigation", { name: "Main" }).getByText("Processes").click();
   await page.getByRole("link", { name: "Schemas" }).click();
   await page.getByRole("table", { name: "Schemas" }).getByRole("link", { name }).first().click();
   await expect(fields).toContainText("Buyer text");

@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, expectAccessible, loaded, showcase, test, unique } from "./fixtures";
+import { expect, expectAccessible, showcase, test, unique, visitPages } from "./fixtures";
 
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
 const row = (page: Page, text: string) => page.getByRole("row").filter({ hasText: text });
@@ -50,15 +50,11 @@ test("every page of a site works through the hub, and shows no withheld data", a
   await expect(page.getByText("Payloads not shared")).toBeVisible();
   await page.getByRole("link", { name: "View live" }).click();
   await expect(page.getByRole("region", { name: "Site" })).toContainText("plant-lyon");
-  const navigation = page.getByRole("navigation", { name: "Main" });
-  await expect(navigation.getByRole("link", { name: "Credentials" })).toHaveCount(0);
-  for (const link of await navigation.getByRole("link").all()) {
-    await link.click();
-    await expect(link).toHaveAttribute("aria-current", "page");
-    await loaded(page);
+  await visitPages(page, async (href) => {
+    expect(href).not.toContain("/credentials");
     await expect(page).toHaveURL(/\/at\/plant-lyon/);
     await expect(page.getByRole("main")).not.toContainText(/fulfil-order|SO-301|withheld by/);
-  }
+  });
   await page.goto("/at/plant-lyon/executions?state=FAILED");
   await page.locator("tbody a").first().click();
   await expect(page.getByText("(message not shared by this site)").first()).toBeVisible();

@@ -1,4 +1,4 @@
-import { expect, loaded, showcase, test, unique } from "./fixtures";
+import { expect, loaded, showcase, test, unique, visitPages } from "./fixtures";
 
 test("a viewer sees no payload or secret, and learns which permissions are missing", async ({
   page,
@@ -17,13 +17,10 @@ test("a viewer sees no payload or secret, and learns which permissions are missi
     seen.push(Promise.resolve(await page.content()));
   };
   await open("viewer", "/");
-  const navigation = page.getByRole("navigation", { name: "Main" });
-  await expect(navigation.getByRole("link", { name: "Audit log" })).toHaveCount(0);
-  for (const link of await navigation.getByRole("link").all()) {
-    await link.click();
-    await expect(link).toHaveAttribute("aria-current", "page");
+  await visitPages(page, async (href) => {
+    expect(href).not.toBe("/audit");
     await record();
-  }
+  });
 
   const { items } = await api("GET", "/executions?process=import-customers&environment=prod");
   const execution = `/executions/${items.at(-1).id}`;

@@ -1,7 +1,7 @@
 /** The scenes, in order: the failover comes last because it changes what other pages show. */
 
 import type { Page } from "@playwright/test";
-import { control, expect } from "../e2e/fixtures";
+import { control, expect, visitPages } from "../e2e/fixtures";
 import { test } from "./camera";
 import { DRAFT } from "./draft";
 
@@ -78,12 +78,9 @@ test("sign-in @all", async ({ page, capture }) => {
 
 test("navigation entries @all", async ({ page, open, capture }) => {
   await open("admin", "/");
-  const links = page.getByRole("navigation", { name: "Main" }).getByRole("link");
-  for (const link of (await links.all()).slice(1)) {
-    await link.click();
-    await expect(link).toHaveAttribute("aria-current", "page");
-    await captureTabs(page, capture, slug((await link.getAttribute("href"))!));
-  }
+  await visitPages(page, async (href) => {
+    if (href !== "/") await captureTabs(page, capture, slug(href));
+  });
 });
 
 test("detail pages @all", async ({ page, open, api, capture }) => {

@@ -7,6 +7,7 @@ import { CALLER_KEY } from "@/api/queries";
 import { SITE } from "@/api/site";
 import { EmptyState, LinkButton, Loaded, Loading, Page, Toasts } from "@/ui";
 import { ErrorBoundary } from "./ErrorBoundary";
+import { SectionPages } from "./Navigation";
 import { PAGES } from "./pages";
 import type { PageDefinition } from "./pages";
 import { RecoveryCodes, useRecoveryCodes } from "./RecoveryCodes";
@@ -41,6 +42,7 @@ export function App() {
     <CallerContext value={query.data}>
       <Suspense>
         <Frame>
+          <SectionPages />
           <CurrentPage />
         </Frame>
       </Suspense>

@@ -1,55 +1,47 @@
-import { ChevronDown, ChevronUp } from "lucide-react";
-import { useState } from "react";
-import { Link } from "wouter";
-import { Button } from "@/ui";
-import { useIsEmptyCluster } from "./emptyCluster";
-import { PAGES, SECTIONS } from "./pages";
-import { useCan } from "./session";
+import { Link, useLocation } from "wouter";
+import { SECTIONS, useListedPages } from "./sections";
 import styles from "./Shell.module.css";
 
-/** List the pages that the user may open. Until a process is deployed, the list starts short. */
+/** List the sections in which the user may open a page. */
 export function Navigation({ location }: { location: string }) {
-  const can = useCan();
-  const { isEmpty, isLoading } = useIsEmptyCluster();
-  const [isExpanded, setExpanded] = useState(false);
+  const pages = useListedPages();
   const covers = (path?: string) =>
     path !== undefined && (location === path || location.startsWith(`${path}/`));
-  const entries = PAGES.flatMap(({ path, permission, navigation }) =>
-    navigation && (!permission || can({ permission, anywhere: true }))
-      ? [{ path, isCurrent: [path, navigation.alsoCovers].some(covers), ...navigation }]
-      : [],
-  )
-    .filter(({ isEssential, isCurrent }) => !isEmpty || isExpanded || isEssential || isCurrent)
-    .sort((a, b) => a.order - b.order);
+  const current = pages.find(({ path, alsoCovers }) => covers(path) || covers(alsoCovers));
   return (
-    <nav aria-label="Main" aria-busy={isLoading} className={styles.navigation}>
-      {SECTIONS.filter((name) => entries.some(({ section }) => section === name)).map((name) => (
-        <div key={name} role="group" aria-label={name}>
-          {name !== "Home" && (
-            <div className={styles.section} aria-hidden>
-              {name}
-            </div>
-          )}
-          {entries
-            .filter(({ section }) => section === name)
-            .map(({ path, isCurrent, label, icon: Icon }) => (
-              <Link key={path} href={path} aria-current={isCurrent ? "page" : undefined}>
-                <Icon size={16} aria-hidden />
-                {label}
-              </Link>
-            ))}
-        </div>
+    <nav aria-label="Main" className={styles.navigation}>
+      {Object.entries(SECTIONS).map(([name, Icon]) => {
+        const first = pages.find(({ section }) => section === name);
+        if (!first) return null;
+        return (
+          <Link
+            key={name}
+            href={first.path}
+            aria-current={current?.section === name ? "page" : undefined}
+          >
+            <Icon size={16} aria-hidden />
+            {name}
+          </Link>
+        );
+      })}
+    </nav>
+  );
+}
+
+/** Link to the pages of the current section. A detail page links to its parent instead. */
+export function SectionPages() {
+  const [location] = useLocation();
+  const pages = useListedPages();
+  const current = pages.find(({ path }) => path === location);
+  const siblings = pages.filter(({ section }) => section === current?.section);
+  if (siblings.length < 2) return null;
+  return (
+    <nav aria-label="Section" className={styles.pages}>
+      {siblings.map(({ path, label }) => (
+        <Link key={path} href={path} aria-current={path === location ? "page" : undefined}>
+          {label}
+        </Link>
       ))}
-      {isEmpty && (
-        <Button
-          variant="quiet"
-          icon={isExpanded ? ChevronUp : ChevronDown}
-          aria-expanded={isExpanded}
-          onClick={() => setExpanded(!isExpanded)}
-        >
-          {isExpanded ? "Fewer pages" : "All pages"}
-        </Button>
-      )}
     </nav>
   );
 }

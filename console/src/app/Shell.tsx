@@ -7,6 +7,7 @@ import { SITE } from "@/api/site";
 import { IconButton, toast } from "@/ui";
 import { LiveIndicator, OutOfDateNotice, useLiveStatus } from "./LiveIndicator";
 import { Navigation } from "./Navigation";
+import { SearchBox } from "./search/SearchBox";
 import { useCaller } from "./session";
 import styles from "./Shell.module.css";
 import { applyTheme, savedTheme } from "./theme";
@@ -38,6 +39,7 @@ export function Shell({ children }: { children: ReactNode }) {
           <img src="/favicon.svg" alt="" width={24} height={24} />
           <span className="truncate">{SITE || "Molecule"}</span>
         </Link>
+        <SearchBox />
         <Navigation location={location} />
         <LiveIndicator status={status} />
         <Account />

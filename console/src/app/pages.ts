@@ -1,10 +1,8 @@
 /** Collect the pages that each folder in `src/pages` declares in its `pages.ts`. */
 
-import type { LucideIcon } from "lucide-react";
 import type { ComponentType } from "react";
 import { SITE } from "@/api/site";
-
-export const SECTIONS = ["Home", "Design", "Monitor", "Govern"] as const;
+import type { Section } from "./sections";
 
 export interface PageDefinition {
   /** A wouter pattern, such as `/executions/:id`. */
@@ -16,12 +14,11 @@ export interface PageDefinition {
   /** Whether the page also works for a site, through the hub's relay. */
   isRelayed?: boolean;
   navigation?: {
-    section: (typeof SECTIONS)[number];
+    /** The sidebar entry that contains the page. */
+    section: Section;
     label: string;
-    icon: LucideIcon;
+    /** The position in the section. The sidebar opens the first page that the user may see. */
     order: number;
-    /** Whether the entry is in the short menu of a cluster without processes. */
-    isEssential?: boolean;
     /** Another path below which this entry is the current one. */
     alsoCovers?: string;
   };

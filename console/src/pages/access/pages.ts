@@ -1,4 +1,3 @@
-import { Users } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -6,6 +5,6 @@ export const pages: PageDefinition[] = [
   {
     path: "/access",
     component: lazy(() => import("./AccessPage")),
-    navigation: { section: "Govern", label: "Access", icon: Users, order: 250 },
+    navigation: { section: "Administration", label: "Access", order: 1 },
   },
 ];

@@ -1,4 +1,3 @@
-import { Bell } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,6 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./AlertsPage")),
     isRelayed: true,
     permission: "alert.list",
-    navigation: { section: "Monitor", label: "Alerts", icon: Bell, order: 80 },
+    navigation: { section: "Failures", label: "Alerts", order: 2 },
   },
 ];

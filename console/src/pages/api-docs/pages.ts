@@ -1,4 +1,3 @@
-import { BookOpen } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -6,6 +5,6 @@ export const pages: PageDefinition[] = [
   {
     path: "/api-docs",
     component: lazy(() => import("./ApiDocsPage")),
-    navigation: { section: "Design", label: "API reference", icon: BookOpen, order: 130 },
+    navigation: { section: "Administration", label: "API reference", order: 3 },
   },
 ];

@@ -1,4 +1,3 @@
-import { UserCheck } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,6 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./ApprovalsPage")),
     isRelayed: true,
     permission: "approval.list",
-    navigation: { section: "Monitor", label: "Approvals", icon: UserCheck, order: 50 },
+    navigation: { section: "Executions", label: "Approvals", order: 2 },
   },
 ];

@@ -1,4 +1,3 @@
-import { ScrollText } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,6 +6,6 @@ export const pages: PageDefinition[] = [
     path: "/audit",
     component: lazy(() => import("./AuditPage")),
     permission: "audit.list",
-    navigation: { section: "Govern", label: "Audit log", icon: ScrollText, order: 260 },
+    navigation: { section: "Administration", label: "Audit log", order: 2 },
   },
 ];

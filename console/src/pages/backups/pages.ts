@@ -1,4 +1,3 @@
-import { DatabaseBackup } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,6 +6,6 @@ export const pages: PageDefinition[] = [
     path: "/backups",
     component: lazy(() => import("./BackupsPage")),
     permission: "backup.read",
-    navigation: { section: "Govern", label: "Backups", icon: DatabaseBackup, order: 270 },
+    navigation: { section: "Cluster", label: "Backups", order: 3 },
   },
 ];

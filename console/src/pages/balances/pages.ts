@@ -1,4 +1,3 @@
-import { Scale } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,6 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./BalancesPage")),
     isRelayed: true,
     permission: "execution.list",
-    navigation: { section: "Monitor", label: "Balances", icon: Scale, order: 45 },
+    navigation: { section: "Executions", label: "Balances", order: 4 },
   },
 ];

@@ -1,4 +1,3 @@
-import { Network } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,7 +7,7 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./ClusterPage")),
     isRelayed: true,
     permission: "cluster.read",
-    navigation: { section: "Monitor", label: "Cluster", icon: Network, order: 20 },
+    navigation: { section: "Cluster", label: "Cluster", order: 1 },
   },
   {
     path: "/cluster/reports/:id",

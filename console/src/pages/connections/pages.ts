@@ -1,4 +1,3 @@
-import { Plug } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,13 +7,7 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./ConnectionsPage")),
     isRelayed: true,
     permission: "connection.list",
-    navigation: {
-      section: "Design",
-      label: "Connections",
-      icon: Plug,
-      order: 115,
-      isEssential: true,
-    },
+    navigation: { section: "Connections", label: "Connections", order: 1 },
   },
   {
     path: "/connections/:environment/:name",

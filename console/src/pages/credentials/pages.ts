@@ -1,4 +1,3 @@
-import { KeyRound } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,6 +6,6 @@ export const pages: PageDefinition[] = [
     path: "/credentials",
     component: lazy(() => import("./CredentialsPage")),
     permission: "credential.list",
-    navigation: { section: "Govern", label: "Credentials", icon: KeyRound, order: 230 },
+    navigation: { section: "Connections", label: "Credentials", order: 2 },
   },
 ];

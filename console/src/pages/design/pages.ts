@@ -1,4 +1,3 @@
-import { Workflow } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,14 +7,7 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./processes/ProcessesPage")),
     isRelayed: true,
     permission: "process.list",
-    navigation: {
-      section: "Design",
-      label: "Processes",
-      icon: Workflow,
-      order: 110,
-      isEssential: true,
-      alsoCovers: "/drafts",
-    },
+    navigation: { section: "Processes", label: "Processes", order: 1, alsoCovers: "/drafts" },
   },
   {
     path: "/processes/:environment/:name",

@@ -1,4 +1,3 @@
-import { Boxes } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +6,7 @@ export const pages: PageDefinition[] = [
     path: "/environments",
     component: lazy(() => import("./EnvironmentsPage")),
     permission: "environment.list",
-    navigation: { section: "Govern", label: "Environments", icon: Boxes, order: 210 },
+    navigation: { section: "Environments", label: "Environments", order: 1 },
   },
   {
     path: "/environments/changes/:id",

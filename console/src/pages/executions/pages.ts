@@ -1,4 +1,3 @@
-import { ListChecks } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,13 +7,7 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./ExecutionsPage")),
     isRelayed: true,
     permission: "execution.list",
-    navigation: {
-      section: "Monitor",
-      label: "Executions",
-      icon: ListChecks,
-      order: 30,
-      isEssential: true,
-    },
+    navigation: { section: "Executions", label: "Executions", order: 1 },
   },
   {
     path: "/executions/:id",

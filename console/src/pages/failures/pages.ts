@@ -1,4 +1,3 @@
-import { TriangleAlert } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,12 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./FailuresPage")),
     isRelayed: true,
     permission: "execution.list",
-    navigation: {
-      section: "Monitor",
-      label: "Failures",
-      icon: TriangleAlert,
-      order: 40,
-      isEssential: true,
-    },
+    navigation: { section: "Failures", label: "Failures", order: 1 },
   },
 ];

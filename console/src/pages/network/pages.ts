@@ -1,4 +1,3 @@
-import { Route } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,6 +6,6 @@ export const pages: PageDefinition[] = [
     path: "/network",
     component: lazy(() => import("./NetworkPage")),
     permission: "connection.list",
-    navigation: { section: "Govern", label: "Network", icon: Route, order: 225 },
+    navigation: { section: "Connections", label: "Network", order: 4 },
   },
 ];

@@ -1,4 +1,3 @@
-import { LayoutDashboard } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,12 +6,6 @@ export const pages: PageDefinition[] = [
     path: "/",
     component: lazy(() => import("./OverviewPage")),
     isRelayed: true,
-    navigation: {
-      section: "Home",
-      label: "Overview",
-      icon: LayoutDashboard,
-      order: 10,
-      isEssential: true,
-    },
+    navigation: { section: "Overview", label: "Overview", order: 1 },
   },
 ];

@@ -1,4 +1,3 @@
-import { Handshake } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +6,7 @@ export const pages: PageDefinition[] = [
     path: "/partners",
     component: lazy(() => import("./PartnersPage")),
     permission: "table.list",
-    navigation: { section: "Monitor", label: "Partners", icon: Handshake, order: 75 },
+    navigation: { section: "Connections", label: "Partners", order: 3 },
   },
   {
     path: "/partners/:environment",

@@ -1,4 +1,3 @@
-import { ListOrdered } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,6 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./QueuesPage")),
     isRelayed: true,
     permission: "queue.list",
-    navigation: { section: "Monitor", label: "Queues", icon: ListOrdered, order: 70 },
+    navigation: { section: "Executions", label: "Queues", order: 3 },
   },
 ];

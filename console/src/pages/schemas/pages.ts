@@ -1,4 +1,3 @@
-import { ListTree } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +6,7 @@ export const pages: PageDefinition[] = [
     path: "/schemas",
     component: lazy(() => import("./SchemasPage")),
     permission: "connection.list",
-    navigation: { section: "Design", label: "Schemas", icon: ListTree, order: 125 },
+    navigation: { section: "Processes", label: "Schemas", order: 4 },
   },
   {
     path: "/schemas/:environment/:schema/:version",

@@ -1,4 +1,3 @@
-import { Building2 } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +6,7 @@ export const pages: PageDefinition[] = [
     path: "/sites",
     component: lazy(() => import("./SitesPage")),
     permission: "site.list",
-    navigation: { section: "Monitor", label: "Sites", icon: Building2, order: 25 },
+    navigation: { section: "Cluster", label: "Sites", order: 2 },
   },
   {
     path: "/sites/:name",

@@ -1,4 +1,3 @@
-import { Table2 } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +6,7 @@ export const pages: PageDefinition[] = [
     path: "/tables",
     component: lazy(() => import("./TablesPage")),
     permission: "table.list",
-    navigation: { section: "Design", label: "Tables", icon: Table2, order: 120 },
+    navigation: { section: "Processes", label: "Tables", order: 3 },
   },
   {
     path: "/tables/keys/:environment/:table",

@@ -1,4 +1,3 @@
-import { Zap } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -8,6 +7,6 @@ export const pages: PageDefinition[] = [
     component: lazy(() => import("./TriggersPage")),
     isRelayed: true,
     permission: "trigger.list",
-    navigation: { section: "Monitor", label: "Triggers", icon: Zap, order: 60 },
+    navigation: { section: "Processes", label: "Triggers", order: 2 },
   },
 ];
