@@ -349,6 +349,14 @@ class PromoteBody(ActivationBody):
             "different one is active."
         ),
     )
+    trigger_on: bool | None = Field(
+        None,
+        description=(
+            "Whether the trigger is on in `environment`. By default it follows the environment's "
+            "settings, or else stays as it is, which is off after a first promotion. Any other "
+            "choice also needs the permission `process.apply`."
+        ),
+    )
     reason: str = Field(
         "", description="Reason for the change, shown in `molecule cluster changes`."
     )

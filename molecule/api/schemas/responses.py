@@ -68,6 +68,7 @@ class AppliedProcess(OpenShape):
 
     process: str
     version: str
+    version_number: int = 0
     has_trigger: bool
     trigger_on: bool
     on_at_sites: list[str] = Field(default=[])

@@ -154,7 +154,9 @@ class Activated(OpenShape):
     process: str
     environment: str
     version: str
+    version_number: int = 0
     replaced: str
+    replaced_number: int = 0
     has_trigger: bool
     trigger_on: bool
     index: int

@@ -5,7 +5,7 @@ changed the active version in the meantime.
 """
 
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from cyclopts import Parameter
 
@@ -45,13 +45,24 @@ def promote(
             help="Fail unless this version (hash or prefix) is still the one active in --from."
         ),
     ] = "",
+    trigger: Annotated[
+        Literal["on", "off"] | None,
+        Parameter(
+            help=(
+                "Switch the trigger in --to. By default it follows the environment file, or else "
+                "stays as it is, which is off after a first promotion."
+            )
+        ),
+    ] = None,
     reason: _Reason = "",
     file: _Repository = Path(),
     shared: CommonOptions = SHARED,
 ) -> None:
     """Activate in one environment the exact version that is active in another."""
-    body = {"from_environment": from_, "environment": to}
+    body: dict[str, Any] = {"from_environment": from_, "environment": to}
     body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
+    if trigger:
+        body["trigger_on"] = trigger == "on"
     call = routes.PROMOTE.request(f"promote {process} from {from_} to {to}", process, body=body)
     _activate(call, file, shared)
 
@@ -89,16 +100,17 @@ def _activate(call: ApiRequest, folder: Path, shared: CommonOptions) -> None:
     output.show({key: result[key] for key in result if key not in hidden}, form=shared.output)
     for warning in result["warnings"]:
         output.print_status(f"warning: {warning}")
-    _print_notes(result)
+    _print_notes(result, is_promotion="from_environment" in call.body)
     announce_rollout(result)
 
 
-def _print_notes(result: dict[str, Any]) -> None:
+def _print_notes(result: dict[str, Any], *, is_promotion: bool) -> None:
     process, environment = result["process"], result["environment"]
     if result["replaced"] == result["version"]:
         output.print_status(f"this version of {process} was already active in {environment}")
     if result["has_trigger"] and not result["trigger_on"]:
+        shortcut = "repeat this command with `--trigger on`, or " if is_promotion else ""
         output.print_status(
-            "the trigger is off; enable it under `triggers` in "
+            f"the trigger is off; {shortcut}enable it under `triggers` in "
             f"environments/{environment}.yaml, then run `molecule apply`"
         )

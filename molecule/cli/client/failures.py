@@ -128,8 +128,9 @@ _TOKEN_VARIABLE_HINTS: Final = {
 
 _PROMOTION_HINTS: Final = {
     "invalid_process": (
-        "add the missing settings, deploy them with `molecule apply --settings-only`, then "
-        "retry the command"
+        "add the missing settings to the environment's file, deploy it with `molecule apply "
+        "--settings-only`, then retry the command\nor promote in `molecule console`, which asks "
+        "for the connections"
     ),
 }
 """Hints for a promotion or rollback into an environment that lacks required settings."""
@@ -162,6 +163,9 @@ def from_problem(
         hints |= _JOIN_HINTS
     if path.rpartition("/")[2] in (routes.PROMOTE.verb, routes.ROLL_BACK.verb):
         hints |= _PROMOTION_HINTS
+        if findings and problem.get("code") == "invalid_process":
+            why = "\n".join(map(_format_setting, findings))
+            problem = {**problem, "title": "the environment is not ready for this version"}
     advice = hints.get(str(problem.get("code")), "")
     if not is_definite and advice.startswith("nothing was changed"):
         advice = ""  # The request may have taken effect on a node that was tried earlier.
@@ -226,6 +230,16 @@ def _hint_commands(path: str) -> dict[str, str]:
 def _format_section(name: str, text: str) -> str:
     first, *others = text.splitlines()
     return "\n".join([f"  {name + ':':6}{first}", *(f"        {line}" for line in others)])
+
+
+def _format_setting(finding: dict[str, Any]) -> str:
+    """Describe a finding about an environment's stored settings, which have no lines to cite."""
+    section, _, name = str(finding.get("where", "")).partition(".")
+    if section == "connections":
+        return f"the connection {name} is not set up: {finding['what']}"
+    if section == "values":
+        return f"the value {name} {finding['what']}"
+    return _format_finding(finding)
 
 
 def _format_finding(finding: dict[str, Any]) -> str:

@@ -218,10 +218,12 @@ def _load_version(state: ClusterState, _key: str, value: bytes) -> None:
         requires=tuple(row.requires),
         is_pure=row.pure,
         traits=tuple(row.traits),
+        number=row.number,
         fast_failover=row.fast_failover,
         deadline=deadline_breaches.decode_deadline(row.deadline),
     )
     state.versions[version.process, version.id] = version
+    state.versions_of.setdefault(version.process, {})[version.id] = None
 
 
 def _load_environment(state: ClusterState, key: str, value: bytes) -> None:

@@ -239,6 +239,7 @@ def _encode_version(state: ClusterState, key: str) -> bytes | None:
         requires=version.requires,
         pure=version.is_pure,
         traits=version.traits,
+        number=version.number,
         fast_failover=version.fast_failover,
         deadline=deadline_breaches.encode_deadline(version.deadline),
     ).SerializeToString(deterministic=True)

@@ -222,6 +222,7 @@ class Version:
     is_pure: bool = False  # its steps only compute
     fast_failover: bool = False  # executions leave an unreachable node before its lease expires
     traits: tuple[str, ...] = ()  # see `version_traits.py`
+    number: int = 0  # 0 if an earlier release stored the version; see `version_numbers.py`
 
 
 @dataclass(frozen=True, slots=True)
@@ -412,6 +413,8 @@ class ClusterState:
     join_tokens: dict[str, JoinToken] = field(default_factory=dict)
     admissions: dict[NodeId, Admission] = field(default_factory=dict)
     versions: dict[VersionName, Version] = field(default_factory=dict)
+    versions_of: dict[ProcessName, dict[VersionId, None]] = field(default_factory=dict)
+    """The stored versions of each process, in no particular order."""
     environments: dict[str, Environment] = field(default_factory=dict)
     deployments: dict[DeploymentName, Deployment] = field(default_factory=dict)
     triggers: dict[DeploymentName, TriggerAssignment] = field(default_factory=dict)

@@ -11,6 +11,7 @@ from operator import attrgetter
 from typing import Any
 
 from molecule.cluster.rules import feature_gates, listener_routes
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node
 from molecule.cluster.state.records.failover_report import FailoverReport
 from molecule.cluster.views import override_views
@@ -129,6 +130,7 @@ def deployment_view(state: ClusterState, deployment: Deployment) -> dict[str, An
         "environment": deployment.environment,
         "process": deployment.process,
         "version": deployment.version,
+        "version_number": version_numbers.find(state, version.process, version.id),
         "activated_at_ms": deployment.activated_at_ms,
         "actor": deployment.actor,
         "replaced": deployment.replaced,

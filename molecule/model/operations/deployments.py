@@ -1,6 +1,6 @@
 """Operations on deployments and versions."""
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from molecule.model.operations.base import (
     SIGNED_IN,
@@ -36,6 +36,7 @@ class PromoteArguments(ActivationArguments):
 
     from_environment: str
     environment: str
+    trigger_on: NotRequired[bool]
 
 
 class RollbackArguments(ActivationArguments, total=False):

@@ -67,6 +67,7 @@ class DeploymentShape(Levers):
     process: Metadata[str]
     environment: Metadata[str]
     version: Metadata[str]
+    version_number: NotRequired[Metadata[int]]
     activated_at_ms: Metadata[int]
     actor: Metadata[str]
     source: NotRequired[Metadata[Literal["files", "console"] | None]]
@@ -123,9 +124,10 @@ class ProcessPage(TypedDict):
 
 
 class VersionShape(TypedDict):
-    """An immutable version of a process."""
+    """An immutable version of a process. Each cluster numbers the versions of a process from 1."""
 
     version: Metadata[str]
+    version_number: NotRequired[Metadata[int]]
     put_at_ms: Metadata[int]
     actor: Metadata[str]
 

@@ -2,9 +2,11 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.views import connection_views, core_views, credential_views
 from molecule.model.errors import NotFound
+from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import GET_CONNECTION, LIST_CONNECTIONS, LIST_CREDENTIALS
 from molecule.model.operations.processes import GET_PROCESS, LIST_PROCESSES
 from molecule.node.access import visibility
@@ -74,9 +76,13 @@ class DeploymentQueries:
     async def _process(self, name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
         versions = [
-            {"version": version.id, "put_at_ms": version.put_at_ms, "actor": version.actor}
-            for version in state.versions.values()
-            if version.process == name
+            {
+                "version": version.id,
+                "version_number": number,
+                "put_at_ms": version.put_at_ms,
+                "actor": version.actor,
+            }
+            for number, version in version_numbers.numbered(state, ProcessName(name))
         ]
         if not versions:
             raise NotFound(f"process {name} has never been applied")

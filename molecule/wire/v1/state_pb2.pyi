@@ -632,6 +632,7 @@ class VersionRow(_message.Message):
     PURE_FIELD_NUMBER: _builtins.int
     FAST_FAILOVER_FIELD_NUMBER: _builtins.int
     TRAITS_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     id: _builtins.str
     failover: _builtins.str
@@ -658,6 +659,7 @@ class VersionRow(_message.Message):
     retain_ms: _builtins.int
     pure: _builtins.bool
     fast_failover: _builtins.bool
+    number: _builtins.int
     @_builtins.property
     def require(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     @_builtins.property
@@ -714,10 +716,11 @@ class VersionRow(_message.Message):
         pure: _builtins.bool = ...,
         fast_failover: _builtins.bool = ...,
         traits: _abc.Iterable[_builtins.str] | None = ...,
+        number: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deadline", b"deadline", "hearing", b"hearing", "listener", b"listener", "package", b"package"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "pure", b"pure", "put_at_ms", b"put_at_ms", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "traits", b"traits", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "number", b"number", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "pure", b"pure", "put_at_ms", b"put_at_ms", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "traits", b"traits", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -2,8 +2,7 @@ import { useState } from "react";
 import { useRead } from "@/api/queries";
 import { Dialog, Loaded, Select } from "@/ui";
 import { DiffView } from "@/ui/DiffView";
-import { formatInstant } from "@/ui/format";
-import { shortVersion } from "./stages";
+import { useVersions } from "@/ui/Version";
 import type { Deployment } from "./stages";
 
 export function VersionDiff({ process, from, to }: { process: string; from?: string; to: string }) {
@@ -31,13 +30,13 @@ export function CompareDialog({ process, active, onClose }: Props) {
   const [from, setFrom] = useState(
     active.findLast(({ version }) => version !== to)?.version ?? (active[0]?.replaced || to),
   );
-  const query = useRead("/processes/{process}", { path: { process } });
+  const { query, describe } = useVersions(process);
   const options = (query.data?.versions ?? [])
     .toSorted((a, b) => b.put_at_ms - a.put_at_ms)
-    .map(({ version, put_at_ms }) => {
+    .map(({ version }) => {
       const names = active.flatMap((each) => (each.version === version ? each.environment : []));
-      const note = names.length ? `active in ${names.join(", ")}` : formatInstant(put_at_ms);
-      return { value: version, label: `${shortVersion(version)} · ${note}` };
+      const note = names.length ? ` · active in ${names.join(", ")}` : "";
+      return { value: version, label: describe(version) + note };
     });
   return (
     <Dialog title={`Compare versions of ${process}`} size="wide" onClose={onClose}>

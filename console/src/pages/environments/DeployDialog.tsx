@@ -6,16 +6,16 @@ import { ActionDialog, Field, Notice, toast } from "@/ui";
 
 type Files = Record<string, { base64: string }>;
 
-interface Props {
+interface Props<Result> {
   title: string;
   label: string;
-  done: string;
+  done: string | ((result: Result) => string);
   /** The conditions of the target environment's promotion rule. */
   rule: readonly string[];
   /** Whether the change may skip the rule, as a rollback to an approved version does. */
   maySkipRule?: boolean;
   isBlocked?: boolean;
-  run: (reason: string, tests: Files) => Promise<{ warnings: string[] }>;
+  run: (reason: string, tests: Files) => Promise<Result>;
   onClose: () => void;
   children: ReactNode;
 }
@@ -30,19 +30,26 @@ async function encodeTests(files: readonly File[]): Promise<Files> {
   return Object.fromEntries(await Promise.all(entries));
 }
 
+/** Return the page of the promotion request that an error reports. Throws any other error. */
+export function approvalHref(error: unknown): string {
+  if (!(error instanceof ApiError) || error.problem.code !== "approval_required") throw error;
+  return `/environments/changes/${(error.problem as { promotion: string }).promotion}`;
+}
+
 /** Confirm a deployment. If it needs approval, open the promotion request that it created. */
-export function DeployDialog({ rule, maySkipRule, run, done, children, ...dialog }: Props) {
+export function DeployDialog<Result extends { warnings: string[] }>(props: Props<Result>) {
+  const { rule, maySkipRule, run, done, children, ...dialog } = props;
   const [, navigate] = useLocation();
   const [tests, setTests] = useState<File[]>([]);
   const needsApproval = rule.includes("approval") && !maySkipRule;
   const deploy = async (reason: string) => {
     try {
-      const { warnings } = await run(reason, await encodeTests(tests));
+      const result = await run(reason, await encodeTests(tests));
+      const { warnings } = result;
       if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
-      return done;
+      return typeof done === "string" ? done : done(result);
     } catch (error) {
-      if (!(error instanceof ApiError) || error.problem.code !== "approval_required") throw error;
-      navigate(`/environments/changes/${(error.problem as { promotion: string }).promotion}`);
+      navigate(approvalHref(error));
       return "Approval requested. Nothing is deployed until another user approves.";
     }
   };

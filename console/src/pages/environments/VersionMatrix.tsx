@@ -6,10 +6,12 @@ import { useAll } from "@/api/paging";
 import { Badge, Button, Card, Checkbox, DataTable, EmptyState, IconButton } from "@/ui";
 import { Loaded, TextField, Time, useUrlState } from "@/ui";
 import type { Column, Tone } from "@/ui";
-import { PromoteDialog, RollbackDialog } from "./ActivationDialogs";
+import { Subject } from "@/ui/Subject";
+import { versionName } from "@/ui/Version";
 import { CompareDialog } from "./CompareDialog";
 import styles from "./environments.module.css";
-import { shortVersion } from "./stages";
+import { PromoteDialog } from "./promotion/PromoteDialog";
+import { RollbackDialog } from "./RollbackDialog";
 import type { Deployment, Environment } from "./stages";
 
 const TONES: Tone[] = ["accent", "warning", "success", "info", "danger"];
@@ -39,7 +41,17 @@ function toRows(deployments: Deployment[], environments: Environment[]): Row[] {
   });
 }
 
-const differs = ({ versions, cells }: Row) => versions.length > 1 || cells.includes(undefined);
+const isOff = (cell?: Deployment) => cell?.trigger_state === "off";
+
+function differs({ versions, cells }: Row): boolean {
+  return versions.length > 1 || cells.includes(undefined) || new Set(cells.map(isOff)).size > 1;
+}
+
+function comparison({ versions, cells }: Row): string {
+  if (versions.length > 1) return `${versions.length} versions`;
+  if (cells.includes(undefined)) return "";
+  return cells.some(isOff) ? "Same version" : "In sync";
+}
 
 export function VersionMatrix({ environments, requests }: Props) {
   const deployments = useAll("/processes");
@@ -63,9 +75,7 @@ export function VersionMatrix({ environments, requests }: Props) {
       cell: (row) => (
         <div className={styles.comparison}>
           <small data-tone={row.versions.length > 1 ? "warning" : undefined}>
-            {row.versions.length > 1
-              ? `${row.versions.length} versions`
-              : !differs(row) && "In sync"}
+            {comparison(row)}
           </small>
           <IconButton
             small
@@ -161,13 +171,19 @@ function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["ki
     <div className={styles.cell}>
       <Link href={`/processes/${environment}/${process}`}>
         <Badge tone={versions.length > 1 ? TONES[versions.indexOf(version) % 5] : "neutral"}>
-          <span className="mono">{shortVersion(version)}</span>
+          <span title={version}>{versionName(version, deployment.version_number)}</span>
         </Badge>
       </Link>
       {request ?? (
         <small>
           <Time ms={deployment.activated_at_ms} />
+          <Subject name={deployment.actor} />
         </small>
+      )}
+      {isOff(deployment) && (
+        <Link href={`/processes/${environment}/${process}`}>
+          <Badge tone="warning">Trigger off</Badge>
+        </Link>
       )}
       {next &&
         (environments.length > LABELLED_ENVIRONMENTS_MAX ? (

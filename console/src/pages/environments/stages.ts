@@ -25,3 +25,7 @@ export const CONDITIONS: Record<string, { label: string; meaning: string }> = {
   lint: { label: "Lint", meaning: "Each new version has no lint warnings" },
   owner: { label: "Owner", meaning: "Each new version names an owner" },
 };
+
+export function ruleOf(environments: Environment[], name: string): string[] {
+  return environments.find(({ environment }) => environment === name)?.promotion_rule ?? [];
+}

@@ -11,7 +11,7 @@ from typing import Final
 
 from molecule.cluster.lifecycle import completion_events, deadline_breaches
 from molecule.cluster.rules import listener_routes
-from molecule.cluster.rules.data import document_refs, retention
+from molecule.cluster.rules.data import document_refs, retention, version_numbers
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
 from molecule.cluster.rules.scheduling.overlap_policy import ON_PARK, OVERLAPS
@@ -91,9 +91,12 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
         return Applied(0, {"repeated": True})
 
     changes.dirty.mark("versions", row)
+    number = version_numbers.assign_next(state, name[0], changes)
+    state.versions_of.setdefault(name[0], {})[name[1]] = None
     state.versions[name] = Version(
         process=name[0],
         id=name[1],
+        number=number,
         failover=options.failover or "resume",
         keyed=options.keyed,
         concurrency_limit=max(options.concurrency_limit, 1),

@@ -6,7 +6,7 @@ while an execution, a trigger or a `collect` list needs it.
 
 from collections.abc import Iterable
 
-from molecule.cluster.rules.data import document_refs
+from molecule.cluster.rules.data import document_refs, version_numbers
 from molecule.cluster.state.cluster_state import ClusterState, Version, VersionName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -20,7 +20,7 @@ def beyond(state: ClusterState, *, newest: int, stored_before_ms: int) -> list[V
     older = [
         (version.process, version.id)
         for versions in by_process.values()
-        for version in sorted(versions, key=lambda one: (one.put_at_ms, one.id))[:-newest]
+        for version in sorted(versions, key=version_numbers.order)[:-newest]
         if version.put_at_ms < stored_before_ms
     ]
     return _unused(state, older)
@@ -33,6 +33,11 @@ def delete(state: ClusterState, rows: Iterable[str], changes: Changes) -> None:
     for name in _unused(state, [name for name in names if name in state.versions]):
         row = "/".join(name)
         changes.dirty.mark("versions", row)
+        process, version = name
+        version_numbers.store(state, process, changes)
+        del state.versions_of[process][version]
+        if not state.versions_of[process]:
+            del state.versions_of[process]
         package = state.versions.pop(name).package
         document_refs.delete_payload(
             state, changes, f"version/{row}", slot="package", summary=package

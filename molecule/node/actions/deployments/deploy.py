@@ -16,6 +16,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers.deployments.deployment_commands import lacks_traits
 from molecule.cluster.rules import feature_gates, listener_routes
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
@@ -115,6 +116,10 @@ class Deployer:
             refuse_drift=bool(call.arguments.get("refuse_drift")),
         )
         await call.wait_until_visible()
+        for each in result["processes"]:
+            each["version_number"] = version_numbers.find(
+                self._state(), each["process"], each["version"]
+            )
         return result
 
     async def single_process(self, call: ActionCall[ApplyArguments]) -> SingleProcess | None:

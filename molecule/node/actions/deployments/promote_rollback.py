@@ -12,8 +12,10 @@ from dataclasses import dataclass
 
 import orjson
 
+from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.views import outbound_views
@@ -21,6 +23,7 @@ from molecule.config import Limits
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import (
+    APPLY,
     PROMOTE,
     ROLL_BACK,
     ActivationArguments,
@@ -63,6 +66,7 @@ class _Activation:
     reason: str
     action: str
     files: Mapping[str, bytes]
+    trigger_on: bool | None = None
 
 
 class VersionActions:
@@ -126,6 +130,7 @@ class VersionActions:
             change_reason.read(fields, self._limits),
             "promote",
             files or {},
+            trigger_on=fields.get("trigger_on"),
         )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
@@ -216,6 +221,10 @@ class VersionActions:
             )
         is_on = settings["triggers"].get(version.process, active.trigger_on if active else False)
         has_trigger = version.has_trigger or version.listener is not None
+        if has_trigger and activation.trigger_on not in (None, is_on):
+            resource = Resource(activation.environment, version.process)
+            policy.require(actor, APPLY.permission, resource)
+            is_on = activation.trigger_on
         command = c.ActivateVersion(
             environment=activation.environment,
             process=version.process,
@@ -249,6 +258,10 @@ class VersionActions:
             "environment": activation.environment,
             "version": version.id,
             "replaced": active.version if active else "",
+            "version_number": version_numbers.find(self._state(), version.process, version.id),
+            "replaced_number": version_numbers.find(
+                self._state(), version.process, command.replaces
+            ),
             "has_trigger": has_trigger,
             "trigger_on": command.trigger_on,
             "index": result.index,

@@ -181,6 +181,18 @@ async def test_deploying_needs_the_use_of_each_connection(node):
         await site.versions.promote(without, "orders", promotion, within_s=WITHIN_S)
 
 
+async def test_the_permission_to_promote_does_not_cover_switching_a_trigger(node):
+    site = Site(node)
+    promoter = user("viewer", "*", "*", Right(("process.promote", "connection.use")))
+    await site.apply()
+    await site.apply("prod")
+    fields = {"from_environment": "dev", "environment": "prod", "trigger_on": True}
+    await site.versions.promote(promoter, "orders", fields, within_s=WITHIN_S)
+    fields["trigger_on"] = False
+    with pytest.raises(Forbidden, match=r"process\.apply"):
+        await site.versions.promote(promoter, "orders", fields, within_s=WITHIN_S)
+
+
 async def test_the_permission_to_roll_back_covers_only_the_environments_own_versions(node):
     site, operator = Site(node), user("viewer", "*", "*", Right(("process.rollback",)))
     first = await site.apply("prod")

@@ -46,6 +46,7 @@ def _state() -> ClusterState:
         voter=True,
         registered_at_ms=1,
     )
+    state.versions_of[ECHO] = {V1: None}
     state.versions[ECHO, V1] = Version(
         process=ECHO,
         id=V1,

@@ -83,5 +83,13 @@ def test_a_missing_setting_is_reported_with_the_command_that_sets_it(
     service.down = InvalidProcess((lacking,))
     result = shell.run(*PROMOTE)
     assert result.code == 1
-    assert "environments/prod.yaml:1:1 connections.desk: base_url is missing" in result.stderr
+    assert "the connection desk is not set up: base_url is missing" in result.stderr
+    assert ".yaml" not in result.stderr
     assert "molecule apply --settings-only" in result.stderr
+
+
+def test_promote_offers_to_switch_the_trigger_on(shell: Shell, service: FakeGatewayService) -> None:
+    service.resources["promote/orders"] = DONE | {"trigger_on": False}
+    assert "is off; repeat this command with `--trigger on`" in shell.run(*PROMOTE).stderr
+    shell.run(*PROMOTE, "--trigger", "on")
+    assert json.loads(service.calls[-1].json)["trigger_on"] is True

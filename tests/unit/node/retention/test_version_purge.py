@@ -1,7 +1,11 @@
 """`retention.versions_max` limits the stored versions of each process."""
 
-import orjson
+from dataclasses import replace
 
+import orjson
+import pytest
+
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.node.access.promotion_records import CHANGE_SETS, ChangeSet, Content, ProcessChange
 from molecule.wire.v1 import commands_pb2 as wire
@@ -56,3 +60,19 @@ def test_a_version_that_awaits_approval_is_kept():
     value = orjson.dumps(change)
     bench.replica.state.access.kinds[CHANGE_SETS.name] = {"c1": AccessRecord(value, 1, 0, "")}
     assert bench.purges.due_versions() == ["orders/v1", "orders/v4"]
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_versions_keep_their_numbers_when_older_ones_are_deleted(is_upgraded):
+    replica = sixteen_versions().replica
+    state = replica.state
+    if is_upgraded:
+        state.versions = {name: replace(each, number=0) for name, each in state.versions.items()}
+    assert version_numbers.find(state, "orders", "v12") == 12
+    purge(replica, ["orders/v1", "orders/v3"])
+    replica.say(
+        put_version=wire.PutVersion(process="orders", version="v17", package=stored("a" * 64))
+    )
+    check(replica)
+    numbers = {each.id: number for number, each in version_numbers.numbered(state, "orders")}
+    assert numbers == {f"v{number}": number for number in (2, *range(4, 18))}

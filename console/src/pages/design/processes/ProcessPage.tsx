@@ -6,7 +6,6 @@ import { useRead } from "@/api/queries";
 import { NOT_SHARED, SITE } from "@/api/site";
 import { useCan } from "@/app/session";
 import { ProcessDiagram } from "@/diagram/ProcessDiagram";
-import { shortVersion } from "@/pages/environments/stages";
 import { useExecutions } from "@/pages/executions/execution";
 import { ExecutionTable } from "@/pages/executions/ExecutionTable";
 import { processHref } from "@/pages/executions/links";
@@ -15,6 +14,7 @@ import { DeployedWebhook } from "@/pages/triggers/webhook/DeployedWebhook";
 import { Badge, Card, EmptyState, Facts, LinkButton, Loaded, Notice, Page } from "@/ui";
 import { Tabs, Time, useUrlState } from "@/ui";
 import { Subject } from "@/ui/Subject";
+import { versionName } from "@/ui/Version";
 import { fieldsAt, findFile, pathsIn } from "../files";
 import { PauseButton, TriggerSwitch, UndeployButton } from "./controls";
 import { EditButton, TestFromDialog } from "./editing";
@@ -128,7 +128,9 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
         >
           <Facts
             items={{
-              Version: <code title={version}>{shortVersion(version)}</code>,
+              Version: (
+                <span title={version}>{versionName(version, deployment.version_number)}</span>
+              ),
               Source: SOURCES[deployment.source ?? "files"],
               Deployed: <Time ms={deployment.activated_at_ms} />,
               "Deployed by": <Subject name={deployment.actor} />,

@@ -1,12 +1,12 @@
 import { FileDiff, Undo2 } from "lucide-react";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { RollbackDialog } from "@/pages/environments/ActivationDialogs";
+import { RollbackDialog } from "@/pages/environments/RollbackDialog";
 import { VersionDiff } from "@/pages/environments/CompareDialog";
-import { shortVersion } from "@/pages/environments/stages";
 import { Badge, Card, DataTable, Dialog, Time } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
 import { Subject } from "@/ui/Subject";
+import { useVersions } from "@/ui/Version";
 import type { Deployment } from "./status";
 import { versionRows } from "./versionHistory";
 
@@ -16,6 +16,7 @@ export function Versions({ deployment }: { deployment: Deployment }) {
   const enabled = useCan()({ permission: "process.history", environment });
   const history = useRead("/deployments", { query: { environment } }, { enabled }).data?.items;
   const environments = useRead("/environments").data?.items ?? [];
+  const { name } = useVersions(process);
   const rows = versionRows(deployment, history ?? []);
   return (
     <Card title="Versions" flush>
@@ -25,6 +26,10 @@ export function Versions({ deployment }: { deployment: Deployment }) {
         rowKey={(row) => `${row.version} ${row.activated_at_ms}`}
         empty={null}
         columns={[
+          {
+            header: "Version",
+            cell: ({ version }) => <strong title={version}>{name(version)}</strong>,
+          },
           {
             header: "Deployed",
             cell: (row) => (
@@ -42,10 +47,6 @@ export function Versions({ deployment }: { deployment: Deployment }) {
             cell: (row) => row.reason,
           },
           {
-            header: "Version",
-            cell: ({ version }) => <code title={version}>{shortVersion(version)}</code>,
-          },
-          {
             header: "Actions",
             kind: "actions",
             cell: (row) => (
@@ -54,7 +55,7 @@ export function Versions({ deployment }: { deployment: Deployment }) {
                   <DialogButton
                     small
                     icon={Undo2}
-                    aria-label={`${row.state === "undone" ? "Restore" : "Roll back to"} ${shortVersion(row.version)}`}
+                    aria-label={`${row.state === "undone" ? "Restore" : "Roll back to"} ${name(row.version)}`}
                     need={{ permission: "process.rollback", environment, process }}
                     dialog={(onClose) => (
                       <RollbackDialog
@@ -69,17 +70,17 @@ export function Versions({ deployment }: { deployment: Deployment }) {
                 <DialogButton
                   small
                   icon={FileDiff}
-                  aria-label={`Changes in ${shortVersion(row.version)}`}
+                  aria-label={`Changes in ${name(row.version)}`}
                   need={{ permission: "version.read", environment, process }}
                   dialog={(onClose) => (
                     <Dialog
-                      title={`Changes in version ${shortVersion(row.version)}`}
+                      title={`Changes in version ${name(row.version)}`}
                       size="wide"
                       onClose={onClose}
                     >
                       <p className="muted">
                         {row.previous
-                          ? `Compared with the version that it replaced, ${shortVersion(row.previous)}.`
+                          ? `Compared with the version that it replaced, ${name(row.previous)}.`
                           : "This is the oldest version in the list, so all its files are shown."}
                       </p>
                       <VersionDiff process={process} from={row.previous} to={row.version} />

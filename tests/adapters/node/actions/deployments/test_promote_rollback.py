@@ -27,7 +27,7 @@ TO_PROD = {"from_environment": "dev", "environment": "prod"}
 class Acting(Site):
     """A site whose versions people move."""
 
-    async def promote(self, process: str = "greet", **fields: str) -> Any:
+    async def promote(self, process: str = "greet", **fields: Any) -> Any:
         return await self.versions.promote(ADMIN, process, TO_PROD | fields, within_s=WITHIN_S)
 
     async def roll_back(self, process: str = "greet", **fields: str) -> Any:
@@ -61,6 +61,16 @@ async def test_the_trigger_is_as_the_environment_says(node: OneNode) -> None:
     assert (await site.promote("orders"))["trigger_on"] is False
     await site.apply("prod")
     assert (await site.promote("orders"))["trigger_on"] is True
+
+
+async def test_a_promotion_switches_the_trigger_and_the_next_one_keeps_it(node: OneNode) -> None:
+    site = Acting(node)
+    await site.apply()
+    settings = "environment: prod\nconnections: {desk: {base_url: 'https://desk.example.com'}}\n"
+    await site.apply("prod", orders="", settings=settings)
+    for wanted, is_on in ((None, False), (True, True), (None, True), (False, False)):
+        await site.promote("orders", trigger_on=wanted)
+        assert node.state.deployments["prod", ProcessName("orders")].trigger_on is is_on
 
 
 async def test_an_environment_that_lacks_an_address_or_value_is_told_by_name(
