@@ -38,7 +38,7 @@ from molecule.api.access import (
 )
 from molecule.api.console.static_files import ConsoleSite
 from molecule.api.design import connections as connection_files
-from molecule.api.design import drafts, editing, webhook_captures
+from molecule.api.design import drafts, editing, replays, webhook_captures
 from molecule.api.fast_path import FastPath
 from molecule.api.http.admission_control import AdmissionControl
 from molecule.api.http.api_context import ApiContext
@@ -175,6 +175,7 @@ def build(
         approvals,
         processes,
         dry_runs,
+        replays,
         editing,
         drafts,
         webhook_captures,

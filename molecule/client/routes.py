@@ -57,6 +57,7 @@ if TYPE_CHECKING:
         RowShape,
     )
     from molecule.model.responses.records import RecordTrace
+    from molecule.model.responses.replays import ReplayPage
     from molecule.model.responses.replications import ComparisonShape, ReplicationShape
     from molecule.model.responses.timelines import TimelinePage, Why
 
@@ -176,6 +177,8 @@ DELETE_PROCESS = Route("DELETE", "processes/{process}", wait_s=_SLOW_S)
 PLAN_DELETE_PROCESS = Route("GET", "processes/{process}/delete-plan", wait_s=_SLOW_S)
 GET_VERSION = Route("GET", "processes/{process}/versions/{version}")
 DRY_RUN: Route[DryRunShape] = Route("POST", "processes/{process}/dry-run")
+REPLAY: Route[ReplayPage] = Route("POST", "processes/{process}/replay", wait_s=_SLOW_S)
+REPLAY_TEST_CASE = Route("POST", "processes/{process}/replay/test-case", wait_s=_SLOW_S)
 PROMOTE = Route("POST", "processes/{process}/promote", is_repeatable=False, wait_s=_SLOW_S)
 ROLL_BACK = Route("POST", "processes/{process}/rollback", is_repeatable=False, wait_s=_SLOW_S)
 PAUSE_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/pause")

@@ -30,7 +30,7 @@ from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal import case_files, expectation, suite
 from molecule.rehearsal.mock_targets import MissingAnswer, readable
-from molecule.rehearsal.simulated_execution import EndlessExecution
+from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult
 from molecule.rehearsal.simulation_dependencies import LocalExecutor
 
 
@@ -50,7 +50,9 @@ def build(task: TaskInput) -> dict[str, Any]:
     }
     case = _case(execution, payload.decode_documents(task.files["input"]), values, steps)
     trial = _Trial(task, repository, process, case)
-    assumed, reproduces = simulation.run_on_own_loop(trial.run)
+    assumed, reproduces, result = simulation.run_on_own_loop(trial.run)
+    if result is not None and task.arguments.get("expects_writes"):
+        case["expect"], reproduces = _expectation(result, steps), True
     names = {case_files.display_name(step.path, steps): step for step in assumed}
     case["answers"] |= {name: simulation.example_answer(step) for name, step in names.items()}
     if not case["answers"]:
@@ -99,6 +101,21 @@ def _case(
     return plain
 
 
+def _expectation(result: RunResult, steps: Mapping[str, StepNode]) -> Any:
+    expect: dict[str, Any] = {
+        "state": result.state,
+        "effects": expectation.effects(result.effects, steps),
+        "dead_letters": expectation.dead_letters(result.dead_letters, steps),
+    }
+    if result.failure is not None:
+        expect["error"] = result.failure.code
+    if result.answer is not None:
+        expect["answer"] = expectation.answer(result.answer)
+    elif result.documents:
+        expect["documents"] = result.documents
+    return lossless_json.loads_stored(lossless_json.dumps(readable(expect)))
+
+
 def _failed_answer(execution: Mapping[str, Any]) -> dict[str, Any] | None:
     """Return the response that causes an operation's recorded error, if a target caused it."""
     code: str = execution["error_code"]
@@ -125,8 +142,8 @@ class _Trial:
     process: ProcessName
     case: Mapping[str, Any]
 
-    async def run(self, local: LocalExecutor) -> tuple[list[StepNode], bool]:
-        """Return the steps that lack a response, and whether the expectation is met."""
+    async def run(self, local: LocalExecutor) -> tuple[list[StepNode], bool, RunResult | None]:
+        """Return the steps that lack a response, whether the case passes, and its result."""
         task, definition = self.task, self.repository.definitions[self.process]
         files = {f"{case_files.FOLDER}case.yaml": _as_file(self.process, self.case).encode()}
         cases, findings = case_files.read_cases(files, self.repository, task.registry, task.limits)
@@ -136,11 +153,15 @@ class _Trial:
         environment = Environment("test", case.values)
         process = suite.without_connections(self.repository, definition, environment, task.limits)
         prepared = simulation.prepare(process, case, task.limits, local, assume=True)
-        reproduces = False
+        reproduces, result = False, None
         with contextlib.suppress(MissingAnswer, EndlessExecution, StepError, TimeoutError):
             async with asyncio.timeout(simulation.TIME_S_MAX):
                 result = await prepared.execution.run()
             steps = case_files.steps_by_name(definition)
             problems = expectation.problems(case.expect, result, steps)
             reproduces = not problems and not prepared.approvers.agreed
-        return list(prepared.targets.unanswered.values()), reproduces
+        return (
+            list(prepared.targets.unanswered.values()),
+            reproduces,
+            None if prepared.approvers.agreed else result,
+        )

@@ -23,6 +23,7 @@ from molecule.design import (
     file_preview,
     imported_connectors,
     linting,
+    replay_cases,
     schedule_preview,
 )
 from molecule.design.live import connection_checks, connections, step_runs, trigger_samples
@@ -30,9 +31,11 @@ from molecule.design.live.connections import LiveHandler, LiveServices
 from molecule.design.schemas import handlers as schemas
 from molecule.design.task_input import TaskInput
 from molecule.formats.schemas.json_schema import Schema
-from molecule.model.design_tasks import Task
+from molecule.model.design_tasks import REPLAY_TASKS, Task
 from molecule.model.encoding import lossless_json
+from molecule.rehearsal.replay import pages
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts.runner import Services
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.services.node_requests import deployed_of
 
@@ -78,6 +81,17 @@ _LIVE: Final[Mapping[str, LiveHandler]] = {
 }
 _QUICK_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-quick")
 _SLOW_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-slow")
+
+
+async def run_in_worker(
+    services: Services, task: w.DesignTask, registry: Registry, limits: Limits
+) -> w.WorkerReply:
+    """Run a task with a worker's credentials and its link to the node."""
+    if task.name in REPLAY_TASKS:
+        replay = pages.run if task.name == Task.REPLAY else replay_cases.build
+        return _reply(await replay(task, services, registry))
+    live = LiveServices(services.packages.credentials, services.overrides)
+    return await run(task, registry, limits, live)
 
 
 async def run(

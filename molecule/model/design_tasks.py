@@ -27,8 +27,12 @@ class Task(StrEnum):
     REDEEM_CODE = "redeem_code"
     BUILD_TEST_CASE = "build_test_case"
     CHECK_TOOL_INPUT = "check_tool_input"
+    REPLAY = "replay"
+    REPLAY_TEST_CASE = "replay_test_case"
 
 
+REPLAY_TASKS: Final = frozenset({Task.REPLAY, Task.REPLAY_TEST_CASE})
+"""The tasks that run in a worker for loads, so that they delay no caller."""
 LIVE_TASKS: Final = frozenset(
     {
         Task.CHECK_CONNECTION,
@@ -36,6 +40,7 @@ LIVE_TASKS: Final = frozenset(
         Task.RUN_STEP,
         Task.SEND_STEP,
         Task.READ_TRIGGER,
+        *REPLAY_TASKS,
     }
 )
 """The tasks that call real systems, for which a worker receives the environment's credentials."""

@@ -23,6 +23,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import lossless_json, payload
+from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import (
     CredentialUnavailable,
     InvalidInput,
@@ -113,23 +114,11 @@ class DryRunTargets(MockTargets):
         return result
 
     async def _send_real(self, item: PerformRequest) -> Reply | Failure:
-        """Send the request the way a worker does for an execution, so that errors are the same."""
-        try:
-            client = await self._opened.client_of(item.step)
-        except StepError as error:
-            return failures.from_error(error).at(item.step.path)
-        except CredentialUnavailable as error:
-            return Failure(ErrorClass.TRANSIENT_DEFINITE, error.code, error.message, item.step.path)
-        except MoleculeError as error:
-            return Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
-        except Exception as error:  # noqa: BLE001 - third-party code may raise anything
-            message = f"cannot open the connection {item.step.connection}: {error}"
-            return Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
         timeout_s = item.timeout_ms / 1_000
         deadline = asyncio.get_running_loop().time() + timeout_s
         check = self._services.lease.check
         call = CallContext(item.effect_key, timeout_s, deadline, check, item.retry)
-        return await component_calls.perform(item, client, call)
+        return await send_read(self._opened, item, call)
 
     def _unanswered(self, item: PerformRequest) -> Any:
         step = item.step
@@ -137,6 +126,24 @@ class DryRunTargets(MockTargets):
             self.assumed.setdefault(step.path)
         is_http = step.spec.over_http or step.type.startswith("http.")
         return {"status": 200, "body": {}} if is_http else {}
+
+
+async def send_read(
+    opened: OpenedProcess, item: PerformRequest, call: CallContext, rows: Rows | None = None
+) -> Reply | Failure:
+    """Send a request the way a worker does for an execution, so that errors are the same."""
+    try:
+        client = await opened.client_of(item.step)
+    except StepError as error:
+        return failures.from_error(error).at(item.step.path)
+    except CredentialUnavailable as error:
+        return Failure(ErrorClass.TRANSIENT_DEFINITE, error.code, error.message, item.step.path)
+    except MoleculeError as error:
+        return Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
+    except Exception as error:  # noqa: BLE001 - third-party code may raise anything
+        message = f"cannot open the connection {item.step.connection}: {error}"
+        return Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
+    return await component_calls.perform(item, client, call, rows)
 
 
 async def run(order: w.DryRun, services: Services, registry: Registry) -> w.WorkerReply:
@@ -154,7 +161,7 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
         case = replace(case, documents=documents, at_ms=at_ms)
         targets = DryRunTargets(case.answers, opened, services)
         approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
-        rows = _ClusterRows(order.environment, services)
+        rows = ClusterRows(order.environment, services)
         keys = InMemoryCluster(EXECUTION_ID, order.environment, at_ms=at_ms, read_row=rows.read)
         world = Surroundings(targets, approvers, keys, services.step_executor, LongLists)
         execution = SimulatedExecution(
@@ -187,7 +194,7 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
     return w.WorkerReply(dry_run=content, volatile=_history_record(result, limits))
 
 
-class _ClusterRows:
+class ClusterRows:
     """Reads rows from the cluster's real key tables."""
 
     def __init__(self, environment: str, services: Services) -> None:

@@ -55,11 +55,14 @@ class InMemoryCluster:
         self._read_row = read_row
         self._copied: set[tuple[str, str, str]] = set()
         """The (table, unique key name, key) lookups that are now served from the local copy."""
-        self._machine = StateMachine()
         self._token = 0
         self._started: dict[str, str] = {}
         """The ids of the executions that the execution under test started, by effect key."""
         self._stored: dict[str, bytes] = {}
+        self.calls = self._start()
+
+    def _start(self) -> ClusterOperations:
+        environment, self._machine = self._environment, StateMachine()
         claim = c.ClaimLeadership(node=_NODE, rules_version=RULES_VERSION)
         self._must_apply(claim_leadership=claim)
         self._must_apply(register_node=c.RegisterNode(node=_NODE, life="1", slots=2))
@@ -79,8 +82,8 @@ class InMemoryCluster:
             value=orjson.dumps(site_event_streams.UNRESTRICTED),
         )
         self._must_apply(change_access=c.ChangeAccess(changes=[anywhere]))
-        self._submit(execution)
-        self.calls = self.next_owner()
+        self._submit(self._execution)
+        return self.next_owner()
 
     def _submit(self, execution: str) -> None:
         submission = c.SubmitExecution(

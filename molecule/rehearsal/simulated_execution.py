@@ -28,6 +28,7 @@ from molecule.engine.protocol.events import (
     Committed,
     Event,
     OpenIntent,
+    PartsRead,
     RequestFailed,
     RequestPerformed,
     RequestsPrepared,
@@ -38,6 +39,7 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Awaited,
+    Call,
     Commit,
     ContinueWithBatches,
     FailedDocument,
@@ -53,7 +55,7 @@ from molecule.engine.protocol.instructions import (
 from molecule.engine.state.run_state import ExecutionFacts, StepObserver
 from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.document import Document
+from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.errors import invariant
@@ -65,8 +67,9 @@ from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surrounding
 from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
+from molecule.worker.runtime.record_reader import RecordReader
 
-_Work = RunStep | RunBatches | ContinueWithBatches | PrepareRequests | PerformRequest | Commit
+_Work = Call | Commit
 _SEED: Final = 7
 _ATTEMPTS_MAX: Final = 10_000
 _STEPS_MAX: Final = 1_000_000
@@ -140,11 +143,20 @@ class SimulatedExecution:
         batch_rows: int | None = None,
     ) -> None:
         # On batches, such an operation sends no request that a mock could respond to.
-        mocks_list = any(
+        mocks_list = batch_rows is not None and any(
             step.spec.per == "list" and world.targets.has_answers(step)
             for step in process.definition.all_steps()
         )
-        self._has_batches, self._lists_type = batch_rows is not None and not mocks_list, world.lists
+        has_batches, self._lists_type = batch_rows is not None and not mocks_list, world.lists
+        self._facts = ExecutionFacts(
+            EXECUTION_ID,
+            EXECUTION_ID,
+            case.at_ms,
+            _SEED,
+            _SETTLE_MS,
+            batches=has_batches,
+            batches_writes=False,
+        )
         if batch_rows is not None:
             limits = limits.model_copy(update={"batch_rows": batch_rows})
         self._uploads: list[SpilledBytes] = []
@@ -182,11 +194,10 @@ class SimulatedExecution:
         Raises `MissingAnswer`, `EndlessExecution`, or `StepError` if the input is rejected on
         submission.
         """
-        if (api := self._process.definition.trigger.api) is not None:
-            self._inputs = tuple(api.read_request(_as_request(each)) for each in self._inputs)
-        self._process.stamper.stamp(self._inputs, now_ms=self._now_ms)
+        self._admit()
         await self._keys.fill(self._case.tables, self._case.queues)
-        await self._keys.load_previous_sets(_diff_baselines(self._process, self._case.last))
+        if self._case.last:
+            await self._keys.load_previous_sets(_diff_baselines(self._process, self._case.last))
         for _ in range(_ATTEMPTS_MAX):
             try:
                 finish = await self._attempt()
@@ -198,6 +209,11 @@ class SimulatedExecution:
             if finish.state is not ExecutionState.WAITING or not self._wait(finish):
                 return self._result(finish)
         raise EndlessExecution(f"the execution has not finished after {_ATTEMPTS_MAX} attempts")
+
+    def _admit(self) -> None:
+        if (api := self._process.definition.trigger.api) is not None:
+            self._inputs = tuple(api.read_request(_as_request(each)) for each in self._inputs)
+        self._process.stamper.stamp(self._inputs, now_ms=self._now_ms)
 
     def result_so_far(self, state: str) -> RunResult:
         """Return the effects and dead letters of an execution that an exception interrupted."""
@@ -279,18 +295,18 @@ class SimulatedExecution:
             result_bytes_max=self._limits.document_bytes_max,
             size=self._limits.batch_size,
         )
+        self._records = RecordReader(self._keys.fetch)
         try:
             return await self._interpret()
         finally:
+            self._records.close()
             self._lists.close()
 
     async def _interpret(self) -> Finish:
-        facts = ExecutionFacts(EXECUTION_ID, EXECUTION_ID, self._began_ms, _SEED, _SETTLE_MS)
-        facts = replace(facts, batches=self._has_batches, batches_writes=False)
-        interpreter = Interpreter(self._process, facts, self._limits, self._observer)
+        interpreter = Interpreter(self._process, self._facts, self._limits, self._observer)
         self._waiting.clear()
         self._timers.clear()
-        event: Event = self._started()
+        event: Event = await self._started()
         for _ in range(_STEPS_MAX):
             self._keys.at_ms = self._now_ms
             for instruction in interpreter.handle(event):
@@ -298,17 +314,15 @@ class SimulatedExecution:
                     case Finish():
                         self._commit(instruction)
                         self._targets.mark_committed(self._targets.uncommitted())
-                        await self._lists.store.upload(self._lists.pending(instruction))
+                        if uploads := self._lists.pending(instruction):
+                            await self._lists.store.upload(uploads)
                         return replace(
                             instruction,
-                            documents=await self._lists.documents(instruction.documents),
+                            documents=await self._result_documents(instruction.documents),
                         )
                     case StartTimer():
                         due_ms = self._now_ms + instruction.delay_ms
                         heapq.heappush(self._timers, (due_ms, instruction.timer))
-                    case ReadParts():
-                        # Mocked responses are held in memory, so no document is ever stored.
-                        invariant(False, "a test case cannot have stored documents")
                     case Commit():
                         self._uploads = self._lists.pending(instruction)
                         self._covered[instruction.number] = self._targets.uncommitted()
@@ -320,14 +334,20 @@ class SimulatedExecution:
             event = await self._next()
         raise EndlessExecution(f"the execution has not finished after {_STEPS_MAX} instructions")
 
-    def _started(self) -> Started:
+    async def _result_documents(self, documents: tuple[Document, ...]) -> tuple[Document, ...]:
+        has_batches = any(map(is_batch, documents))
+        return await self._lists.documents(documents) if has_batches else documents
+
+    async def _started(self) -> Started:
         committed, ends_ms = self._committed, self._deadline_ms()
         digests = positions.references(committed.position) if committed.position else ()
+        blobs = {digest: committed.blobs[digest] for digest in digests}
         return Started(
             at_ms=self._now_ms,
             documents=self._inputs,
             position=committed.position,
-            blobs={digest: committed.blobs[digest] for digest in digests},
+            blobs=blobs,
+            parts=await self._records.reread(self._process, committed.position, blobs),
             sequence=committed.sequence,
             open_intents=tuple(OpenIntent(key, step) for key, step in committed.intents.items()),
             deadline_in_ms=max(1, ends_ms - self._now_ms) if ends_ms else 0,
@@ -346,7 +366,7 @@ class SimulatedExecution:
             case RunStep():
                 self._reach_crash_point("before", instruction)
                 self._reach_crash_point("during", instruction)
-                outcomes = await self._local.run_step(instruction)
+                outcomes = await self._local.run_step(self._with_parts(instruction))
                 event: Event = component_calls.step_event(
                     instruction, outcomes, at_ms=self._now_ms, spent_us=0
                 )
@@ -359,13 +379,21 @@ class SimulatedExecution:
                 return await self._perform(instruction)
             case RunBatches() | ContinueWithBatches():
                 return await self._run_batches(instruction)
+            case ReadParts(call=call, step=step, document=document, cursor=cursor, size=size):
+                parts = await self._records.read(step, document, cursor, size=size)
+                return PartsRead(call, self._now_ms, 0, parts)
             case Commit():
-                await self._lists.store.upload(self._uploads)
+                if self._uploads:
+                    await self._lists.store.upload(self._uploads)
                 self._commit(instruction)
                 self._targets.mark_committed(self._covered.pop(instruction.number))
                 return Committed(instruction.number, self._now_ms)
             case _:
                 assert_never(instruction)
+
+    def _with_parts(self, item: RunStep) -> RunStep:
+        """Give a step no store, so that a test case sees the content of each file."""
+        return item
 
     async def _run_batches(self, item: RunBatches | ContinueWithBatches) -> Event:
         if isinstance(item, ContinueWithBatches) or item.step.spec.per.startswith("block"):

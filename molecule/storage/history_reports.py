@@ -185,6 +185,15 @@ class HistoryReports:
             rows.setdefault(row.execution, row)
         return sorted(rows.values(), key=order.key, reverse=order.descending)[:limit]
 
+    async def count(self, query: HistoryQuery, limit: int) -> int:
+        """Return the number of matches, up to `limit`."""
+        where, values, buffered = self._split(query)
+        ((stored,),) = await self._scan(
+            f"SELECT count(*) FROM (SELECT 1 FROM history AS h WHERE {where} LIMIT ?)",  # noqa: S608
+            [*values, limit],
+        )
+        return min(int(stored) + len(buffered), limit)
+
     async def failures(self, query: HistoryQuery) -> list[FailureCount]:
         """Group the matches by process, step and error code, most recent first."""
         where, values, buffered = self._split(query)

@@ -185,6 +185,11 @@ class StateStore:
         """The number of rows that are waiting for a flush."""
         return self._buffer.row_count
 
+    @property
+    def page_size_max(self) -> int:
+        """The largest `limit` that a query accepts."""
+        return self._limits.page_size_max
+
     def stage(self, batch: Batch) -> None:
         """Buffer a batch without blocking. It is readable at once, and durable after `flush`."""
         # Known limit: while the disk is unwritable, completions accumulate here without a bound,

@@ -85,10 +85,8 @@ async def _design(
 
 def _load_design(services: Services) -> Design:
     from molecule.design import tasks
-    from molecule.design.live.connections import LiveServices
 
-    live = LiveServices(services.packages.credentials, services.overrides)
-    return partial(tasks.run, services=live)
+    return partial(tasks.run_in_worker, services)
 
 
 def _armed_lease(limits: Limits, worker: str) -> Lease:

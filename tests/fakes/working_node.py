@@ -2,9 +2,11 @@
 
 import asyncio
 import contextlib
+from functools import partial
 from itertools import count
 from types import SimpleNamespace
 
+from molecule.design import tasks
 from molecule.model.encoding import payload
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
@@ -52,12 +54,14 @@ class WorkingNode:
         self._packages = PackageCache.for_voter(stored, node.limits)
         self._processes, self._opened = ProcessCache(REGISTRY, node.limits), {}
         self._executor, self._sent = StepExecutor(), {}
+        reader = WorkerStateReader(lambda: node.state, _acknowledged)
         self._handler = WorkerRequestHandler(
             agent=_AGENT,
             forwarder=node.forwarder,
             payloads=node.payloads,
             limits=node.limits,
-            groups=WorkerStateReader(lambda: node.state, _acknowledged).group,
+            groups=reader.group,
+            rows=reader.row,
             **dict.fromkeys(("versions", "gates", "dispatch")),
         )
         self.before_commit = None
@@ -176,8 +180,9 @@ class WorkingNode:
         ]
         await self.act("resolve", name, answers=answers, reason="checked")
 
-    def _services(self, order):
-        self._opened[order.version] = self._processes.open(order.version, order.environment)
+    def _services(self, order=None):
+        if order:
+            self._opened[order.version] = self._processes.open(order.version, order.environment)
         clock = ClusterClock(lambda: 0)
         clock.update(self.node.at_ms)
         parts = (HeldLease(), clock, self._processes, self._executor, self.node.limits)
@@ -185,8 +190,10 @@ class WorkingNode:
 
     async def _ask_worker(self, request):
         await self._send_packages(w.ToWorker(request=request))
-        limits = self.node.limits
-        return await node_requests.handle_request(request, self._processes, REGISTRY, limits)
+        limits, design = self.node.limits, partial(tasks.run_in_worker, self._services())
+        return await node_requests.handle_request(
+            request, self._processes, REGISTRY, limits, design=design
+        )
 
     async def _send_packages(self, message):
         for package in await self._packages.needed_by(message):

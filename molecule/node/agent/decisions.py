@@ -260,6 +260,15 @@ class AgentCore:
         self._place_waiting(out, now_us=now_us)
         return out
 
+    def load_worker(self, out: AgentOutbox, *, now_us: int) -> str | None:
+        """Return the worker for a long request, or None while one is starting."""
+        slot = self.pool.choose(("", 0), alone=False, workload=Workload.LOAD)
+        if slot is None:
+            self._place_waiting(out, now_us=now_us, wanted=(Workload.LOAD,))
+            return None
+        slot.assigned_at_us = now_us
+        return slot.worker
+
     def worker_ready(self, worker: str, *, now_us: int) -> AgentOutbox:
         """Handle a worker that has opened its stream."""
         out = AgentOutbox()
@@ -462,7 +471,9 @@ class AgentCore:
         self._place_waiting(out, now_us=now_us)
         return out
 
-    def _place_waiting(self, out: AgentOutbox, *, now_us: int) -> None:
+    def _place_waiting(
+        self, out: AgentOutbox, *, now_us: int, wanted: tuple[Workload, ...] = ()
+    ) -> None:
         """Give waiting assignments to ready workers, and start more workers if needed."""
         waiting_alone: list[Assignment] = []
         waiting: set[Workload] = set()
@@ -487,7 +498,7 @@ class AgentCore:
         shared = any(not held.run.alone for held in self.held.values())
         is_needed = bool(shared or self.triggers or self.worker_wanted)
         for worker in self.pool.to_start(
-            waiting_alone, waiting=waiting, is_needed=is_needed, now_us=now_us
+            waiting_alone, waiting=waiting.union(wanted), is_needed=is_needed, now_us=now_us
         ):
             slot = self.pool.get(worker)
             if slot is not None:

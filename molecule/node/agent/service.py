@@ -206,6 +206,13 @@ class Agent:
             )
         self.perform(self.core.request_worker(now_us=boottime_us()))
 
+    def load_worker(self) -> str | None:
+        """Return the worker for a long request, or None while one is starting."""
+        out = AgentOutbox()
+        worker = self.core.load_worker(out, now_us=boottime_us())
+        self.perform(out)
+        return worker
+
     def assignment_ended(self, execution: str, token: int) -> None:
         """Release an assignment whose final command was committed or rejected as stale."""
         self.perform(self.core.assignment_ended(execution, token, now_us=boottime_us()))

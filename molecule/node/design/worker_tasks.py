@@ -37,16 +37,17 @@ class WorkerTasks:
         request = w.DesignTask(
             name=task, arguments=lossless_json.dumps(arguments), files=files, deployed=deployed
         )
-        reply = await self._ask(w.WorkerRequest(design=request))
+        reply = await self.ask(w.WorkerRequest(design=request))
         result: dict[str, Any] = lossless_json.loads_stored(reply.design)
         return result
 
     async def build(self, files: Mapping[str, bytes], deployed: w.Deployed) -> w.WorkerReply:
         """Build files as a deployment would. Raises `InvalidProcess` with their errors."""
         build = w.BuildPackage(environment=deployed.environment, files=files, deployed=deployed)
-        return await self._ask(w.WorkerRequest(build=build))
+        return await self.ask(w.WorkerRequest(build=build))
 
-    async def _ask(self, request: w.WorkerRequest) -> w.WorkerReply:
+    async def ask(self, request: w.WorkerRequest) -> w.WorkerReply:
+        """Return a worker's reply, or raise the error that it reports."""
         if self._pending >= _PENDING_MAX:
             raise Overloaded(f"this node is busy with {_PENDING_MAX} design requests: try again")
         self._pending += 1

@@ -12,6 +12,8 @@ from molecule.node.design.editing import ComponentQueries, EditingActions
 from molecule.node.design.execution_cases import ExecutionCaseQueries
 from molecule.node.design.live_tasks import LiveTasks
 from molecule.node.design.mcp_tools import ToolHandlers
+from molecule.node.design.replay.candidates import Candidates
+from molecule.node.design.replay.pages import Replays
 from molecule.node.design.webhook_captures import WebhookCaptureHandlers
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.documents.payload_store import PayloadStore
@@ -20,6 +22,7 @@ from molecule.node.queries.executions.lookup import ExecutionQueries
 from molecule.node.queries.listener_openapi import OpenApiQueries
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
+from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.storage.state_store import StateStore
 
 
@@ -37,7 +40,9 @@ def build_design_handlers(
     tasks = WorkerTasks(ask_worker)
     live = LiveTasks(tasks, deployed, state)
     executions = ExecutionQueries(state=state, store=store, page_size_max=1)
+    candidates = Candidates(state, sources, deployed, ChangeSetStore(records, wall_ms), tasks)
     return (
+        Replays(candidates, store, tasks, lambda: max(state().time_ms, wall_ms())),
         ComponentQueries(tasks, state),
         EditingActions(tasks, deployed),
         live,

@@ -237,6 +237,10 @@ class WorkerRequestHandler:
         """Return whether a worker is interactive. Others accept no requests from the node."""
         return self._agent.core.pool.takes_requests(worker)
 
+    def load_worker(self) -> str | None:
+        """Return the worker for a long request, or None while one is starting."""
+        return self._agent.load_worker()
+
     def undelivered(self, order: w.ToWorker) -> None:
         """Drop an undelivered assignment, so that the leader sends it again."""
         agent = self._agent

@@ -11,6 +11,7 @@ from typing import Protocol
 import structlog
 
 from molecule.config import Limits
+from molecule.model.design_tasks import REPLAY_TASKS
 from molecule.model.errors import BrokenInvariant, MoleculeError, Unavailable
 from molecule.node.workers.sent_packages import SentPackages
 from molecule.rpc import interceptor
@@ -85,7 +86,11 @@ class RequestHandler(Protocol):
         ...
 
     def takes_requests(self, worker: str) -> bool:
-        """Return whether a worker is interactive. Others accept no requests from the node."""
+        """Return whether a worker is interactive. Others accept only long requests."""
+        ...
+
+    def load_worker(self) -> str | None:
+        """Return the worker for a long request, or None while one is starting."""
         ...
 
     def undelivered(self, order: w.ToWorker) -> None:
@@ -261,6 +266,8 @@ class WorkerStreams:
                 stream = await self.wait_for_worker()
                 if request.test_connection.HasField("comparison"):
                     stream = self._shared()[0]  # Each poll must reach the same worker.
+                elif request.design.name in REPLAY_TASKS:
+                    stream = await self._wait_for_load_worker()
                 return await stream.request(request)
         except TimeoutError:
             raise Unavailable("no worker of this node replied within worker_reply_ms_max") from None
@@ -270,6 +277,12 @@ class WorkerStreams:
         while (stream := self.least_busy()) is None:
             self._opened.clear()
             await self._opened.wait()
+        return stream
+
+    async def _wait_for_load_worker(self) -> WorkerStream:
+        # Poll, because the choice also changes when a start fails or memory runs short.
+        while (stream := self._streams.get(self._handler.load_worker() or "")) is None:  # noqa: ASYNC110
+            await asyncio.sleep(0.02)
         return stream
 
     def least_busy(self) -> WorkerStream | None:

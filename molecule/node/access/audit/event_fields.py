@@ -25,6 +25,7 @@ from molecule.model.operations.erasure import ERASE
 from molecule.model.operations.executions import RESOLVE_EXECUTION, RESUME_EXECUTION, RETRY_EDITED
 from molecule.model.operations.nodes import GET_CA_CERTIFICATE, PLAN_DRAIN, PREFLIGHT_JOIN
 from molecule.model.operations.processes import DRY_RUN, PLAN_DELETE_PROCESS
+from molecule.model.operations.replays import REPLAY, REPLAY_TEST_CASE
 from molecule.model.operations.tables_queues_triggers import DELETE_ROW, GET_ROW, PUT_ROW
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
@@ -55,6 +56,8 @@ _READ_ONLY_ACTIONS: Final = frozenset(
         PLAN_DELETE_PROCESS,
         PLAN_DRAIN,
         DRY_RUN,
+        REPLAY,
+        REPLAY_TEST_CASE,
         GET_CA_CERTIFICATE,
         PREFLIGHT_JOIN,
         GET_LAST_BACKUP,
@@ -101,6 +104,8 @@ _ACTION_NAMES: Final = {
     environments.SET_SWITCHES.name: "environment.set_switches",
     connections.DEPLOY_CONNECTION.name: "connection.deploy",
     connections.DELETE_CONNECTION.name: "connection.delete",
+    REPLAY.name: "process.replay",
+    REPLAY_TEST_CASE.name: "process.replay",
     "start_scrub": "retention.scrub",
     "rotate_storage_keys": "storage_key.rotate",
     "api_token_create": "token.create",
@@ -119,6 +124,8 @@ def is_change(call: ApiCall) -> bool:
     operation = call.operation
     if not isinstance(operation, ActionOperation):
         return False
+    if operation in (REPLAY, REPLAY_TEST_CASE) and call.arguments.get("reads"):
+        return True  # Like a draft's step, it uses real connections.
     is_plan = operation in _ACTIONS_WITH_PLAN and call.arguments.get("plan")
     return not is_plan and operation.name not in _READ_ONLY_ACTIONS
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 
-from molecule.model.operations import design
+from molecule.model.operations import design, replays
 from molecule.model.operations.base import Operation
 from molecule.model.operations.tables_queues_triggers import PUT_ROW
 from molecule.model.operations.webhook_captures import GET_CAPTURE
@@ -20,6 +20,7 @@ _EMPTY: Final[tuple[object, ...]] = (None, [], (), {})
 _UNMODELLED_PAYLOADS: Final = {
     design.GET_DRAFT.name: ("sample_data", "test_files"),
     design.GET_TEST_CASE.name: ("case",),
+    replays.REPLAY_TEST_CASE.name: ("case",),
     design.RUN_STEP.name: ("documents", "answers"),
     design.SEND_STEP.name: ("documents", "answers"),
     design.READ_TRIGGER.name: ("documents",),

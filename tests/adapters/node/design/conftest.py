@@ -14,12 +14,12 @@ from tests.adapters.node.gateway_fixture import GatewayFixture
 class DesignApi:
     """A client for the REST API that checks the status of each response."""
 
-    def __init__(self, gateway: GatewayFixture) -> None:
+    def __init__(self, gateway: GatewayFixture, ask_worker=None) -> None:
         self.node = node = gateway.node
         self.site = site = Site(node)
         owners = build_design_handlers(
             state=lambda: node.state,
-            ask_worker=site.ask_worker,
+            ask_worker=ask_worker or site.ask_worker,
             sources=site.sources,
             deployed=site.deployed,
             records=site.records,

@@ -1,0 +1,65 @@
+"""Turn an example of a replay into a test case that expects what one version writes."""
+
+import asyncio
+from typing import Any, Final
+
+from molecule.component.registry import Registry
+from molecule.design import execution_cases
+from molecule.design.task_input import TaskInput
+from molecule.model.encoding import payload
+from molecule.model.errors import InvalidInput
+from molecule.model.replay_skips import EXPLANATIONS, NotReplayable
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.rehearsal.replay import differences, pages
+from molecule.rehearsal.replay.outcomes import BothRuns
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts.runner import Services
+
+_DOCUMENTS_MAX: Final = 20
+_INPUT_BYTES_MAX: Final = 256 * 1024
+
+
+async def build(task: w.DesignTask, services: Services, registry: Registry) -> dict[str, Any]:
+    """Return the case as data and as a file."""
+    async with pages.opened(task, services, registry) as page:
+        (execution,), side = page.arguments["executions"], page.arguments["expect"]
+        if execution["begins_at"]:
+            raise InvalidInput("a redrive starts in the middle of its process, but a test cannot")
+        try:
+            both = await page.run_both(execution)
+        except NotReplayable as stop:
+            raise InvalidInput(f"no test case was made. {EXPLANATIONS[stop.reason]}") from None
+    process = page.versions[side].process
+    arguments = {
+        "execution": {
+            **execution,
+            "process": process.definition.name,
+            "environment": process.environment.name,
+            "version": process.version,
+            "state": ExecutionState.COMPLETED,
+        },
+        "values": process.environment.values,
+        "expects_writes": True,
+    }
+    files = {
+        "package": task.files[f"{side}/package"],
+        "input": await asyncio.to_thread(_input, both),
+    }
+    case_task = TaskInput(arguments, files, None, registry, services.limits)
+    return await asyncio.to_thread(execution_cases.build, case_task)
+
+
+def _input(both: BothRuns) -> bytes:
+    """Return the input, or for a long one only the first records that differ."""
+    documents = list(both.inputs)
+    if len(documents) > _DOCUMENTS_MAX:
+        changes = differences.between(both.before, both.after).first
+        sources = {source.id for one in changes if (source := both.source_of(one.write))}
+        documents = [one for one in documents if one.id in sources] or documents
+    content = payload.encode_documents(documents, in_order=True)
+    if len(content) > _INPUT_BYTES_MAX:
+        raise InvalidInput(
+            f"the input exceeds {_INPUT_BYTES_MAX} bytes: write the test case with only the "
+            "documents that matter"
+        )
+    return content

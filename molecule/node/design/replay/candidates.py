@@ -1,0 +1,223 @@
+"""Find the two versions that a replay compares, and check what the caller may do with them."""
+
+import asyncio
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.definition import package_marks
+from molecule.definition.resources.process_settings import ProcessSettings, connections_in
+from molecule.model.errors import Conflict, InvalidInput, NotFound
+from molecule.model.naming.ids import ProcessName
+from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.deployments import APPLY, GET_VERSION
+from molecule.model.operations.processes import DRY_RUN
+from molecule.model.operations.promotions import GET_PROMOTION
+from molecule.model.operations.replays import ReplayArguments
+from molecule.model.responses.replays import ReplayedVersion
+from molecule.node.access import (
+    apply_checks,
+    promotion_rules,
+    site_attachment_records,
+    version_permissions,
+)
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.promotion_records import OPEN
+from molecule.node.design.worker_tasks import WorkerTasks
+from molecule.node.operation_handlers import ActionCall
+from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.source_files import SourceQueries, find_version
+from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.support.sized_cache import SizedCache
+from molecule.wire.v1 import worker_pb2 as w
+
+_BUILDS_BYTES_MAX: Final = 32 * 1024 * 1024
+
+
+@dataclass(frozen=True)
+class Side:
+    """A version's package, which holds its tables, schemas and called processes, with settings."""
+
+    package: bytes
+    settings: bytes
+
+    @cached_property
+    def identity(self) -> ReplayedVersion:
+        """The version's id, and a digest of everything that its results depend on."""
+        content = orjson.loads(self.package)
+        files = content["files"]
+        settings = ProcessSettings(self.settings).digest(content["process"], connections_in(files))
+        parts = orjson.dumps([files, package_marks.is_pinned(self.package), settings])
+        version = package_marks.version_of(self.package)
+        return {"version": version, "digest": hashlib.sha256(parts).hexdigest()}
+
+    @property
+    def connections(self) -> list[str]:
+        """The names of the connections that the version uses."""
+        return connections_in(orjson.loads(self.package)["files"])
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """The active version of a process and the one that would replace it."""
+
+    environment: str
+    process: str
+    baseline: Side
+    candidate: Side
+    readers: tuple[str, ...] = ()
+    """The sides, `baseline` and `candidate`, whose reads may reach real systems."""
+
+    @property
+    def digest(self) -> str:
+        """A digest that changes whenever either side does."""
+        both = self.baseline.identity["digest"] + self.candidate.identity["digest"]
+        return hashlib.sha256(both.encode()).hexdigest()
+
+    @property
+    def files(self) -> dict[str, bytes]:
+        """Both sides, as a worker receives them."""
+        return {
+            "baseline/package": self.baseline.package,
+            "baseline/settings": self.baseline.settings,
+            "candidate/package": self.candidate.package,
+            "candidate/settings": self.candidate.settings,
+        }
+
+
+class Candidates:
+    """Resolves requests. Builds are cached, because each page of a replay repeats its files."""
+
+    def __init__(
+        self,
+        state: Callable[[], ClusterState],
+        sources: SourceQueries,
+        deployed: DeployedFiles,
+        changes: ChangeSetStore,
+        tasks: WorkerTasks,
+    ) -> None:
+        self._state, self._sources, self._deployed = state, sources, deployed
+        self._changes, self._tasks = changes, tasks
+        self._builds: SizedCache[bytes, Side] = SizedCache(_BUILDS_BYTES_MAX, count_max=8)
+
+    async def active(self, environment: str, process: str) -> Side:
+        """Return what an environment runs now. Raises `NotFound`."""
+        package = await self._sources.package(self._active_version(environment, process))
+        return Side(package, await self._sources.settings(environment))
+
+    async def of_call(self, call: ActionCall[ReplayArguments]) -> Comparison:
+        """Return the comparison that a request asks for. Raises `Denied` if it may not."""
+        environment = call.arguments.get("environment") or self._only_environment(call.name)
+        target = Resource(environment, call.name)
+        policy.require(call.actor, call.operation.permission, target)
+        baseline = await self.active(environment, call.name)
+        if not self._state().runs_here(environment):
+            raise Conflict(
+                f"environment {environment} runs only at sites, which keep its inputs: replay at "
+                "a site, or name one with --site (the Molecule-Site header)"
+            )
+        candidate = await self._candidate(call, target, baseline)
+        readers: tuple[str, ...] = ()
+        if call.arguments.get("reads"):
+            policy.require(call.actor, DRY_RUN.permission, target)
+            version_permissions.require_connections(call.actor, environment, baseline.connections)
+            may_deploy = self._may_deploy(call.actor, target, baseline, candidate)
+            readers = ("baseline", "candidate") if may_deploy else ("baseline",)
+        comparison = Comparison(environment, call.name, baseline, candidate, readers)
+        await asyncio.to_thread(lambda: comparison.digest)  # A package may hold large tables.
+        return comparison
+
+    async def _candidate(
+        self, call: ActionCall[ReplayArguments], target: Resource, baseline: Side
+    ) -> Side:
+        fields, settings = call.arguments, baseline.settings
+        prefix, source = fields.get("version", ""), fields.get("from_environment")
+        promotion = fields.get("promotion")
+        if sum(map(bool, (call.files, prefix, source, promotion))) != 1:
+            raise InvalidInput(
+                "name the change with exactly one of files, version, from_environment and promotion"
+            )
+        if call.files:
+            # Even counts reveal payloads to a caller who chooses the conditions.
+            policy.require(call.actor, READ_PAYLOADS, target)
+            return await self._build(call, target.environment)
+        if source:
+            policy.require(call.actor, GET_VERSION.permission, Resource(source, call.name))
+            prefix = self._active_version(source, call.name).id
+        elif promotion:
+            policy.require(call.actor, GET_PROMOTION.permission, target)
+            prefix, settings = self._requested(promotion, target, baseline)
+        version = find_version(self._state(), ProcessName(call.name), prefix)
+        return Side(await self._sources.package(version), settings)
+
+    def _requested(self, promotion: str, target: Resource, baseline: Side) -> tuple[str, bytes]:
+        change, _ = self._changes.get(promotion)
+        content = change.content
+        if content.environment != target.environment or change.status not in OPEN:
+            raise Conflict(f"promotion {promotion} does not await approval in {target.environment}")
+        versions = {each.process: each.version for each in content.processes}
+        version = versions.get(target.process, baseline.identity["version"])
+        if not version:
+            raise InvalidInput(f"promotion {promotion} deletes {target.process}")
+        settings = self._changes.settings(change) if content.changes_settings else baseline.settings
+        return version, settings
+
+    async def _build(self, call: ActionCall[ReplayArguments], environment: str) -> Side:
+        request = w.BuildPackage(environment=environment, files=call.files)
+        if not call.arguments.get("repository"):
+            deployed = await self._deployed.under(call.actor, environment, call.files)
+            request.deployed.CopyFrom(deployed)
+        content = request.SerializeToString(deterministic=True)
+        key = hashlib.sha256(content).digest() + call.name.encode()
+        if (side := self._builds.get(key)) is not None:
+            return side
+        reply = await self._tasks.ask(w.WorkerRequest(build=request))
+        built = next((each for each in reply.versions if each.process == call.name), None)
+        if built is None:
+            raise InvalidInput(f"the files have no process {call.name}", field="files")
+        side = Side(built.package, reply.environment_settings)
+        self._builds.put(key, side, len(side.package) + len(side.settings))
+        return side
+
+    def _may_deploy(self, actor: Actor, target: Resource, baseline: Side, candidate: Side) -> bool:
+        """Decide on the candidate's own reads, which can name any address and credential."""
+        state, environment = self._state(), target.environment
+        rule = promotion_rules.rule_of(state, environment)
+        is_guarded = rule is not None and (rule.approval or rule.checks)
+        if is_guarded or site_attachment_records.is_managed(state, environment):
+            return False
+        return apply_checks.may_change_everything(actor, environment) or (
+            candidate.settings == baseline.settings
+            and policy.allows(actor, APPLY.permission, target)
+            and all(
+                policy.allows(actor, USE_CONNECTION, Resource(environment, name))
+                for name in candidate.connections
+            )
+        )
+
+    def _active_version(self, environment: str, process: str) -> Version:
+        state = self._state()
+        deployment = state.deployments.get((environment, ProcessName(process)))
+        if deployment is None or deployment.is_deleted:
+            raise NotFound(f"{process} is not deployed in {environment}")
+        return state.versions[deployment.process, deployment.version]
+
+    def _only_environment(self, process: str) -> str:
+        deployments = self._state().deployments.values()
+        names = [
+            one.environment for one in deployments if one.process == process and not one.is_deleted
+        ]
+        if not names:
+            raise NotFound(f"{process} is not deployed, so it has no executions to replay")
+        if len(names) > 1:
+            message = f"{process} is deployed in several environments: name one"
+            raise InvalidInput(message, field="environment")
+        return names[0]

@@ -1,0 +1,1 @@
+"""Run past inputs through two versions in a worker, and compare what each would write."""

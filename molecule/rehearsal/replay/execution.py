@@ -1,0 +1,250 @@
+"""Run one version on a past execution's input, clock and seed, and collect what it would write.
+
+Invariant: a write is only recorded. Key tables, claims and queues are copies in memory.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, NamedTuple
+
+from molecule.component.contract import Reply, Request
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition.process import step_roles
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import BatchOutcome, Event, RequestFailed, RequestPerformed
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import (
+    Confirmed,
+    Finish,
+    PerformRequest,
+    RunBatches,
+    RunStep,
+)
+from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.document import Document, count_documents, is_batch
+from molecule.model.effect import Effect
+from molecule.model.encoding import payload
+from molecule.model.errors import StepError
+from molecule.model.replay_skips import NotReplayable, Skip
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.rehearsal.case_files import Case
+from molecule.rehearsal.in_memory_cluster import InMemoryCluster
+from molecule.rehearsal.mock_approvers import MockApprovers
+from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets
+from molecule.rehearsal.replay.reads import SharedReads
+from molecule.rehearsal.replay.versions import Version
+from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
+from molecule.rehearsal.simulation_dependencies import Surroundings
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.worker.batches.long_lists import LongLists
+from molecule.worker.batches.write_preparation import PreparedWrite
+from molecule.worker.node_client.cluster_operations import ClusterOperations
+
+_WRITE_OVERHEAD_BYTES: Final = 200
+
+
+class Write(NamedTuple):
+    """One row or request that a step would write."""
+
+    step: str
+    document: str
+    body: bytes
+    """The encoded value."""
+    target: str = ""
+    key: str = ""
+    """The step's own `effect_key`, which decides what the target takes for a duplicate."""
+
+
+@dataclass(slots=True)
+class Replayed:
+    """The outcome of one version. If `skip` is set, the rest describes the run up to there."""
+
+    version: Version
+    result: RunResult
+    writes: list[Write] = field(default_factory=list)
+    skip: Skip | None = None
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the execution would fail, or its caller would get an invalid response."""
+        is_complete = self.result.state == ExecutionState.COMPLETED
+        return self.skip is None and not (is_complete and not self.result.response_error)
+
+
+class _Cluster(InMemoryCluster):
+    """Shares stored content between the versions, and starts only for a process that needs it."""
+
+    def __init__(self, version: Version, facts: ExecutionFacts, reads: SharedReads) -> None:
+        self._is_used, self._reads = version.uses_cluster, reads
+
+        async def read_row(table: str, by: str, key: str) -> Mapping[str, Any] | None:
+            # Today's watermark would select none of the rows that past executions loaded.
+            return None if table in version.variable_tables else await reads.row(table, by, key)
+
+        at_ms = facts.submitted_at_ms
+        super().__init__(facts.execution, reads.environment, at_ms=at_ms, read_row=read_row)
+
+    def _start(self) -> ClusterOperations:
+        if self._is_used:
+            return super()._start()
+        return ClusterOperations(self, self._execution, 0, 0)  # type: ignore[arg-type]
+
+    def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
+        if self._is_used:
+            super().confirm(confirmations)
+
+    def checkpoint(self, sequence: int) -> None:
+        if self._is_used:
+            super().checkpoint(sequence)
+
+    async def put(self, content: bytes) -> c.DocumentRef:
+        kept = await self._reads.keep(content)
+        return c.DocumentRef(digest=kept.digest, size_bytes=kept.size_bytes)
+
+    async def fetch(self, reference: c.DocumentRef) -> bytes:
+        return await self._reads.fetch(reference)
+
+
+class ReplayedExecution(SimulatedExecution):
+    """A dry run that writes long lists in batches, as a worker does, and assumes no response."""
+
+    def __init__(
+        self,
+        version: Version,
+        facts: ExecutionFacts,
+        inputs: tuple[Document, ...],
+        reads: SharedReads,
+        *,
+        has_new_trigger: bool,
+    ) -> None:
+        services = reads.services
+        case = Case(version.definition.name, "", "", 0, (), None, facts.submitted_at_ms, {})
+        world = Surroundings(
+            MockTargets({}),
+            MockApprovers({}, {}, {}),
+            _Cluster(version, facts, reads),
+            services.step_executor,
+            LongLists,
+        )
+        super().__init__(version.process, case, services.limits, world=world)
+        self._version, self._facts, self._inputs, self._reads = version, facts, inputs, reads
+        self._has_new_trigger = has_new_trigger
+        self._writes: list[Write] = []
+        self._asked: Counter[bytes] = Counter()
+
+    async def replay(self) -> Replayed:
+        """Run the execution as far as it can go without sending a write."""
+        try:
+            return Replayed(self._version, await self.run(), self._writes)
+        except StepError as error:
+            result = self.result_so_far(ExecutionState.FAILED)
+            return Replayed(self._version, replace(result, failure=failures.from_error(error)))
+        except NotReplayable as stop:
+            skip = stop.reason
+        except MissingAnswer:
+            skip = Skip.NEEDS_RESPONSE
+        except EndlessExecution:
+            skip = Skip.TOO_LARGE
+        result = self.result_so_far(ExecutionState.WAITING)
+        return Replayed(self._version, result, self._writes, skip)
+
+    def _admit(self) -> None:
+        """Check the input again. A stored one has already been converted by its trigger."""
+        if self._facts.begins_at or not self._inputs:
+            return
+        first = self._inputs[0]
+        if self._has_new_trigger and TRIGGER_PROPERTY in first.properties:
+            super()._admit()
+        elif not is_batch(first):
+            self._process.stamper.stamp(self._inputs, now_ms=self._now_ms)
+
+    def _with_parts(self, item: RunStep) -> RunStep:
+        return self._lists.with_parts(item)
+
+    def _wait(self, finish: Finish) -> bool:
+        if finish.awaited or not super()._wait(finish):
+            raise NotReplayable(Skip.NEEDS_EVENT)
+        return True
+
+    async def _result_documents(self, documents: tuple[Document, ...]) -> tuple[Document, ...]:
+        if not self._version.returns_result:
+            return ()
+        self._reads.reserve(count_documents(documents) * _WRITE_OVERHEAD_BYTES)
+        return await super()._result_documents(documents)
+
+    async def _record_list_effect(self, item: RunBatches, outcome: BatchOutcome) -> None:
+        """Record nothing, because `diff` and `dedup` only save progress."""
+
+    async def _perform(self, item: PerformRequest) -> Event:
+        step = item.step
+        if step.spec.inside:
+            return await self._perform_inside(item)
+        try:
+            batch = await self._lists.prepare(item, item.write) if item.write else None
+            if self._version.operations[step.path].is_read:
+                result = await self._read(item, batch)
+            else:
+                result = await self._write(item, batch)
+        except StepError as error:
+            result = failures.from_error(error).at(step.path)
+        if isinstance(result, Failure):
+            return RequestFailed(item.call, self._now_ms, 0, result, sent=False)
+        batched = None
+        if item.earlier is not None:
+            batched = await self._lists.in_batches(result, item.earlier)
+        has_batches = batched is not None
+        return RequestPerformed(item.call, self._now_ms, 0, batched or result, (), has_batches)
+
+    async def _perform_inside(self, item: PerformRequest) -> Event:
+        step = item.step
+        if step.spec.reads_outside:
+            raise NotReplayable(Skip.NEEDS_EVENT)
+        is_lasting = step.effect is not Effect.PURE and step.spec.inside == "cluster"
+        if is_lasting and not step_roles.saves_progress(step):
+            self._record(step, item.effect_key, [item.request])
+        return await super()._perform(item)
+
+    async def _read(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply | Failure:
+        if batch is None:
+            return await self._reads.answer(self._version, item, None, self._lists, self._asked)
+        if not batch.rows:
+            return Reply()
+        answer = await self._reads.answer(self._version, item, batch.rows, self._lists, self._asked)
+        return batch.located(answer) if isinstance(answer, Failure) else batch.spread(answer)
+
+    async def _write(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply:
+        step, joint = item.step, self._lists.joint_requests(item)
+        if batch is not None:
+            await asyncio.to_thread(self._record_batch, step, batch)
+        elif joint is not None and item.joint is not None and item.joint.documents:
+            await asyncio.to_thread(self._record, step, item.effect_key, joint.read())
+        else:
+            self._record(step, item.effect_key, [item.request])
+        if step.output.mode is OutputMode.KEEP:
+            return Reply()
+        api = self._process.definition.trigger.api
+        if step is not self._process.definition.steps[-1] or (api and api.declares_responses):
+            raise NotReplayable(Skip.NEEDS_RESPONSE)
+        # No step sees this response, and equal requests would get equal ones.
+        return Reply(("(the target's response)",))
+
+    def _record_batch(self, step: StepNode, batch: PreparedWrite) -> None:
+        for key, body in zip(batch.keys.all(), batch.rows.values(), strict=True):
+            self._record(step, key, [Request("", body)])
+
+    def _record(self, step: StepNode, key: str, requests: Iterable[Request]) -> None:
+        """Record all requests or none, with the same result however the rows were batched."""
+        has_rows = self._version.operations[step.path].has_rows
+        document, own_key = ("", key) if step.effect_key else (key.rpartition("/")[2], "")
+        writes = []
+        for request in requests:
+            body, target = request.body, "" if has_rows else request.target
+            for value in body if has_rows and isinstance(body, list) and body else [body]:
+                encoded = payload.encode_value(value)
+                self._reads.reserve(len(encoded) + _WRITE_OVERHEAD_BYTES)
+                writes.append(Write(step.path, document, encoded, target, own_key))
+            document = ""
+        self._writes += writes

@@ -1,0 +1,152 @@
+"""Replay one page of executions on a worker's event loop."""
+
+import asyncio
+import contextlib
+import time
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.component.registry import Registry
+from molecule.model.document import Document
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidInput, InvalidProcess, Unavailable
+from molecule.model.replay_skips import NotReplayable, Skip
+from molecule.rehearsal.replay.execution import ReplayedExecution
+from molecule.rehearsal.replay.outcomes import BothRuns, skipped
+from molecule.rehearsal.replay.reads import SharedReads
+from molecule.rehearsal.replay.versions import Version
+from molecule.support.sized_cache import SizedCache
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts import attempt_start
+from molecule.worker.attempts.runner import Services
+from molecule.worker.node_client import assignment_client
+from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.runtime.connection_clients import ConnectionClients
+from molecule.worker.runtime.opened_process import OpenedProcess
+
+_PAGE_S: Final = 1.0
+"""After this time, a page starts no further execution."""
+_ON_LOOP_BYTES_MAX: Final = 64 * 1024
+_OPENED: Final[SizedCache[tuple[bytes, bytes], Version]] = SizedCache(32 * 1024 * 1024, count_max=4)
+
+
+@dataclass(slots=True)
+class Page:
+    """The two versions, and the executions of one request."""
+
+    services: Services
+    arguments: Mapping[str, Any]
+    files: Mapping[str, bytes]
+    versions: Mapping[str, Version]
+    readers: Mapping[Version, OpenedProcess]
+    reads: int
+    """The requests that this replay has sent to real systems, on all of its pages."""
+
+    async def compare(self, execution: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the outcome of one execution."""
+        try:
+            both = await self.run_both(execution)
+        except NotReplayable as stop:
+            return skipped(stop.reason)
+        if both.reads.held_bytes <= _ON_LOOP_BYTES_MAX:
+            return both.result()
+        return await asyncio.to_thread(both.result)
+
+    async def run_both(self, execution: Mapping[str, Any]) -> BothRuns:
+        """Run both versions on an execution's input. Raises `NotReplayable`."""
+        if "skip" in execution:
+            raise NotReplayable(Skip(execution["skip"]))
+        baseline, candidate = self.versions.values()
+        start = execution["begins_at"]
+        if start and not (start in baseline.steps and start in candidate.steps):
+            raise NotReplayable(Skip.NOT_REPRODUCED)
+        order = w.RunExecution(
+            execution=execution["id"],
+            origin=execution["origin"],
+            submitted_at_ms=execution["accepted_at_ms"],
+            begins_at=start,
+            batches=True,
+            rules=RULES_VERSION,
+        )
+        facts = attempt_start.execution_facts(order, settle_ms=self.services.settle_ms)
+        facts = replace(facts, spreads=False, keeps_journal=False, has_key_sets=False)
+        reads, is_new = self._shared_reads(), baseline.trigger != candidate.trigger
+        try:
+            async with asyncio.timeout(self.services.limits.worker_reply_ms_max * 0.75 / 1_000):
+                inputs = await self._inputs(execution, reads)
+                old = ReplayedExecution(baseline, facts, inputs, reads, has_new_trigger=False)
+                new = ReplayedExecution(candidate, facts, inputs, reads, has_new_trigger=is_new)
+                before, after = await old.replay(), await new.replay()
+                return BothRuns(execution, inputs, before, after, reads)
+        except TimeoutError:
+            raise NotReplayable(Skip.TOO_LARGE) from None
+        finally:
+            self.reads += reads.sent
+
+    def _shared_reads(self) -> SharedReads:
+        baseline = self.versions["baseline"]
+        readers, refusal = self.readers, Skip.CHANGED_READ if self.readers else Skip.NEEDS_READ
+        if self.reads and baseline.definition.trigger.type == "schedule":
+            readers, refusal = {}, Skip.ALREADY_READ
+        return SharedReads(self.services, baseline.process.environment.name, readers, refusal)
+
+    async def _inputs(
+        self, execution: Mapping[str, Any], reads: SharedReads
+    ) -> tuple[Document, ...]:
+        if "digest" not in execution:
+            return assignment_client.decode(self.files.get(f"{execution['id']}/input", b""))
+        content = await reads.fetch(c.DocumentRef(digest=execution["digest"]))
+        reads.reserve(len(content))
+        return await asyncio.to_thread(assignment_client.decode, content)
+
+
+@contextlib.asynccontextmanager
+async def opened(task: w.DesignTask, services: Services, registry: Registry) -> AsyncIterator[Page]:
+    """Open a task's versions, with clients of their own that close afterwards."""
+    arguments = lossless_json.loads_stored(task.arguments)
+    versions = {
+        side: await _version(task, side, services, registry) for side in ("baseline", "candidate")
+    }
+    credentials = services.packages.credentials
+    clients = ConnectionClients(credentials)
+    readers = {
+        versions[side]: OpenedProcess(versions[side].process, credentials, clients=clients)
+        for side in arguments["readers"]
+    }
+    try:
+        yield Page(services, arguments, task.files, versions, readers, arguments.get("reads", 0))
+    except Fenced:
+        raise Unavailable("the worker has lost its lease") from None
+    finally:
+        await clients.close()
+
+
+async def _version(
+    task: w.DesignTask, side: str, services: Services, registry: Registry
+) -> Version:
+    key = task.files[f"{side}/package"], task.files[f"{side}/settings"]
+    if (version := _OPENED.get(key)) is None:
+        try:
+            version = await asyncio.to_thread(Version, *key, registry, services.limits)
+        except InvalidProcess as error:
+            name, environment = "active" if side == "baseline" else "new", task.deployed.environment
+            causes = "; ".join(f"{one.where}: {one.what}" for one in error.findings)
+            raise InvalidInput(
+                f"the {name} version cannot run in {environment}: {causes}"
+            ) from None
+        _OPENED.put(key, version, sum(map(len, key)))
+    return version
+
+
+async def run(task: w.DesignTask, services: Services, registry: Registry) -> dict[str, Any]:
+    """Return the results of the task's first executions, of which there is at least one."""
+    async with opened(task, services, registry) as page:
+        results, until_s = [], time.monotonic() + _PAGE_S
+        for execution in page.arguments["executions"]:
+            results.append(await page.compare(execution))
+            if time.monotonic() > until_s:
+                break
+        return {"results": results, "reads": page.reads}

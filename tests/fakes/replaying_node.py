@@ -1,0 +1,44 @@
+"""A node that runs executions, and then replays them through its REST API."""
+
+from pydantic import TypeAdapter
+
+from molecule.access.policy import ADMIN
+from molecule.model.responses.replays import ReplayPage
+from tests.adapters.node.design.conftest import DesignApi
+
+_PAGE = TypeAdapter(ReplayPage)
+
+
+class ReplayingNode:
+    """Wraps a `WorkingNode` whose process is `job` in `dev`."""
+
+    def __init__(self, working):
+        self.working, self.files = working, {}
+        self.api = DesignApi(working.gateway, working.node.ask_worker)
+
+    async def deploy(self, files):
+        self.files = files
+        await self.working.apply(files)
+
+    async def run(self, *values):
+        """Run one execution for each value, and return their ids."""
+        names = [await self.working.submit(value) for value in values]
+        await self.working.settle()
+        return names
+
+    def edited(self, old="", new=""):
+        assert any(old in text for text in self.files.values())
+        return {path: text.replace(old, new) for path, text in self.files.items()}
+
+    async def page(self, *, actor=ADMIN, status=200, **body):
+        body = {"environment": "dev", "window_ms": 2**50, **body}
+        return await self.api("POST processes/job/replay", body, actor=actor, status=status)
+
+    async def replay(self, **body):
+        """Return the last page, with the examples of all pages."""
+        examples, cursor = [], None
+        while True:
+            page = _PAGE.validate_python(await self.page(**body, cursor=cursor))
+            examples += page["examples"]
+            if not (cursor := page["next"]):
+                return page | {"examples": examples}
