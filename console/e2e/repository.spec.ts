@@ -33,6 +33,8 @@ test("a failure links to its table, and an import shows the fix as drift", async
   await page.goto("/environments");
   await page.getByRole("button", { name: "Import", exact: true }).click();
   await page.locator("input[accept='.zip']").setInputFiles(zip);
+  await expect(page.getByRole("group", { name: "Kept changes" })).toContainText("XX,Nowhere");
+  await page.getByText("Discard these changes").click();
   await expect(page.getByRole("group", { name: "Changes to tables/lands.csv" })).toContainText(
     "XX,Nowhere",
   );

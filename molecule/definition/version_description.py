@@ -21,6 +21,7 @@ from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.process.language_versions import as_text
 from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.resources import route_checks
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
@@ -69,6 +70,8 @@ class Description:
     """The description and schema of its `mcp` trigger, as JSON."""
     schemas: tuple[Mapping[str, str], ...] = field(default=(), kw_only=True)
     """The `schema`, `version` and `kind` of each named schema that it contains."""
+    routes: tuple[str, ...] = field(default=(), kw_only=True)
+    """The notification routes that it names."""
     openapi: str = ""
     """The OpenAPI description of its `http.listen` trigger, as JSON."""
     versioned_settings: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
@@ -190,6 +193,7 @@ def _describe(
             {"schema": one.name, "version": one.version, "kind": one.kind}
             for one in definition.schemas
         ),
+        routes=tuple(name for _, name, _, _ in route_checks.references_of(definition)),
         openapi=_openapi(definition) if with_openapi and trigger == "http.listen" else "",
         versioned_settings=dict(_versioned_settings(definition, roots)),
     )

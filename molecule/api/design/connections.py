@@ -1,6 +1,6 @@
 """Serve the routes that take one connection's files: to test, authorize and deploy it."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, cast
 
 from fastapi import APIRouter, Path, Request
 from pydantic import Field
@@ -12,6 +12,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
 from molecule.api.routes.credentials import SetShape
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
+from molecule.api.schemas.merges import EditBody
 from molecule.model.errors import LimitExceeded
 from molecule.model.network.connection_stages import ConnectionStage
 from molecule.model.operations.connections import (
@@ -35,7 +36,7 @@ class ConnectionFilesBody(ClosedModel):
     )
 
 
-class DeployConnectionBody(ConnectionFilesBody):
+class DeployConnectionBody(ConnectionFilesBody, EditBody):
     """A connection to add or change."""
 
     is_new: bool = Field(default=False, description="Refuse to replace an existing connection.")
@@ -103,7 +104,8 @@ def router(api: ApiContext) -> APIRouter:
     async def deploy_connection(request: Request, environment: Name, connection: Name) -> Response:
         """Add or change a connection under the environment's promotion rule."""
         body = await read_body(api, request, DeployConnectionBody)
-        name, arguments = f"{environment}/{connection}", DeployArguments(is_new=body.is_new)
+        name = f"{environment}/{connection}"
+        arguments = cast("DeployArguments", body.model_dump(exclude={"files"}, exclude_none=True))
         return await api.act(request, DEPLOY_CONNECTION, name, arguments, files=files_of(body))
 
     @routes.delete(

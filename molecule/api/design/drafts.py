@@ -40,6 +40,11 @@ class NewDraftBody(Body):
     process: _Process
     files: _Files = Field(description="Text by path, as for `apply`. It need not be valid.")
     base_version: _Version = Field("", description="The deployed version that it starts from.")
+    base_files: dict[str, str] | None = Field(
+        None,
+        description="The base of its files, as for `apply`. Without it, a draft that has a "
+        "`base_version` also gets the tests that are saved with the process.",
+    )
     sample_data: dict[str, Any] | None = Field(
         None, description="Any JSON for the editor, such as samples and pinned responses."
     )
@@ -53,6 +58,7 @@ class SaveDraftBody(Body):
     sample_data: dict[str, Any] | None = None
     process: _Process | None = None
     base_version: _Version | None = None
+    base_files: dict[str, str] | None = None
 
 
 class DraftHead(Shape):
@@ -80,6 +86,7 @@ class DraftShape(DraftHead):
     """A draft with its content."""
 
     files: dict[str, str]
+    base_files: dict[str, str] = Field(default={})
     test_files: list[str] = Field(description="The paths in `files` that hold test cases.")
     sample_data: dict[str, Any]
     payloads_withheld: bool = Field(

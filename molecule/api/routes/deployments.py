@@ -1,6 +1,6 @@
 """Serve `/apply` and `/environments`: deploy and export repository files."""
 
-from typing import Final
+from typing import Final, cast
 
 from fastapi import APIRouter, Request
 from starlette.responses import Response
@@ -29,7 +29,7 @@ _APPLY: Final = (
     Parameter("prune", "If `true`, delete the processes that are not in the files.", "flag"),
     Parameter(
         "refuse_drift",
-        "If `true`, apply nothing if the files would replace a change made in the console.",
+        "If `true`, apply nothing if the files lack a change made in the console.",
         "flag",
     ),
     Parameter(
@@ -44,6 +44,7 @@ _APPLY: Final = (
 )
 _SHOW: Final = (
     FRESH,
+    Parameter("tests", "If `true`, add the saved tests, which need `payload.read`.", "flag"),
     Parameter(
         "newest",
         "If `true` and processes have different copies of a file, export the newest instead of "
@@ -75,7 +76,8 @@ def router(api: ApiContext) -> APIRouter:
             raise InvalidInput(message, field="environment")
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
         files = repository_files.decode(body.files, limits=limits)
-        arguments = ApplyArguments(settings_only=query.get("settings_only") == "true")
+        arguments = cast("ApplyArguments", body.model_dump(exclude={"files"}, exclude_none=True))
+        arguments["settings_only"] = query.get("settings_only") == "true"
         if query.get("prune") == "true":
             arguments["prune"] = True
         if query.get("refuse_drift") == "true":

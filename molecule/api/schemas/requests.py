@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final, Literal, Self
 from pydantic import Field, model_validator
 
 from molecule.api.schemas.base_models import Body
+from molecule.api.schemas.merges import ChoicesBody, EditBody
 from molecule.model.naming.locations import DEFAULT_LOCATION
 from molecule.model.settings.connection_gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
 
@@ -330,11 +331,17 @@ class ActivationBody(Body):
     )
 
 
-class PromoteBody(ActivationBody):
+class PromoteBody(ActivationBody, ChoicesBody):
     """A request to promote a process's active version from one environment to another."""
 
     from_environment: Name
     environment: Name = Field(description="Environment in which the version becomes active.")
+    plan: bool | None = Field(
+        None, description="Only report the conflicts, the kept changes and the failing tests."
+    )
+    saved_tests: bool | None = Field(
+        None, description="Check the promotion rule with the tests saved with the process."
+    )
     version: VersionText | None = Field(
         None,
         description=(
@@ -555,7 +562,15 @@ class ResolveBody(Body):
         return self
 
 
-class ApplyBody(Body):
+class ApplyBody(EditBody):
     """The files of a process repository, by path relative to its root."""
 
     files: dict[str, str | FileInBase64] = Field(min_length=1)
+    base_version: str | None = Field(
+        None,
+        pattern=r"^([0-9a-f]{64})?$",
+        description="With `process`: the version that is the base of files not in `base_files`.",
+    )
+    remove_needed: bool | None = Field(
+        None, description="Remove settings even if a process outside the files needs them."
+    )

@@ -6,6 +6,7 @@ from pydantic import Field
 
 from molecule.api.http.openapi import ProblemDocument
 from molecule.api.schemas.base_models import OpenShape
+from molecule.api.schemas.merges import MergeReport
 from molecule.model.responses.executions import ResultDocument
 from molecule.model.runtime.execution_states import ExecutionState
 
@@ -110,7 +111,7 @@ class Drift(OpenShape):
     becomes: Any = None
 
 
-class Applied(OpenShape):
+class Applied(MergeReport):
     """The result of applying files.
 
     `warnings` lists lint findings that did not block it, and describes each entry of `drift`.

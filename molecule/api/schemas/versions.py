@@ -5,6 +5,7 @@ from typing import Any
 from pydantic import Field
 
 from molecule.api.schemas.base_models import OpenShape
+from molecule.api.schemas.merges import MergeReport
 from molecule.api.schemas.responses import Deletion, Drift
 from molecule.model.network.placement_advice import PlacementAdvice
 
@@ -92,7 +93,7 @@ class AffectedProcess(OpenShape):
     consequence: str
 
 
-class ApplyPlanShape(OpenShape):
+class ApplyPlanShape(MergeReport):
     """The changes that applying these files would make.
 
     `left_alone` lists the active processes that are not in the files. If the request names a
@@ -114,6 +115,10 @@ class ApplyPlanShape(OpenShape):
     deleted: list[Deletion] = Field(default=[])
     warnings: list[str]
     diff: str = ""
+    version_paths: list[str] = Field(default=[], description="With `process`: its version's files.")
+    merged_files: dict[str, str] = Field(
+        default={}, description="With a base: the files that gain changes by others."
+    )
 
 
 class EffectShape(OpenShape):
@@ -143,12 +148,13 @@ class EnvironmentFiles(OpenShape):
 
     environment: str
     files: dict[str, str]
+    tests: dict[str, str] = Field(default={}, description="With `tests`: the saved test files.")
     differing: list[str] = Field(
         default=[], description="With `newest`: the files of which processes have different copies."
     )
 
 
-class Activated(OpenShape):
+class Activated(MergeReport):
     """The version that is now active in an environment, and the version that it replaced."""
 
     process: str
@@ -161,6 +167,8 @@ class Activated(OpenShape):
     trigger_on: bool
     index: int
     rolls_out: bool = False
+    has_tests: bool = False
+    failing_tests: list[str] = Field(default=[])
     warnings: list[str]
 
 

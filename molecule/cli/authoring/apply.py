@@ -7,6 +7,7 @@ from typing import Annotated, Any, Final
 from cyclopts import Parameter
 
 from molecule.cli.authoring import plan_output, required_tests, undeploy
+from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
@@ -59,11 +60,21 @@ def apply(
         bool,
         Parameter(
             help=(
-                "Deploy nothing if the files would replace a change made in the console. By "
-                "default, such a change is replaced and reported."
+                "Deploy nothing if the files lack a change made in the console. By "
+                "default, such a change is kept and reported."
             )
         ),
     ] = False,
+    remove_needed: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Remove the connections, routes and values that the folder lacks, even if a "
+                "process outside it needs them."
+            )
+        ),
+    ] = False,
+    conflicts: ConflictOptions = UNSETTLED,
     yes: Annotated[bool, Parameter(help="Skip the confirmation prompt of --prune.")] = False,
     shared: CommonOptions = SHARED,
 ) -> int:
@@ -78,7 +89,11 @@ def apply(
             prune="true" * prune,
             refuse_drift="true" * refuse_drift,
         ),
-        body={"files": files},
+        body={
+            "files": files,
+            **conflicts.body(),
+            **({"remove_needed": True} if remove_needed else {}),
+        },
     )
     with shared.cluster() as cluster:
         if prune and not plan:
@@ -89,7 +104,10 @@ def apply(
                 names = ", ".join(entry["process"] for entry in deleted)
                 confirm(f"Delete {names} from {environment}?", assume_yes=yes)
         try:
-            result = required_tests.deploy(cluster, call, file)
+            send = (
+                required_tests.deploy if plan or settings_only else required_tests.deploy_and_save
+            )
+            result = send(cluster, call, file)
         except Failure as failure:
             if failure.problem and failure.code is ExitCode.OUTCOME_UNKNOWN:
                 failure.then = (
@@ -115,7 +133,7 @@ def apply(
     if drift := result.get("drift"):
         output.print_status(
             f"DRIFT: replaced {output.pluralize(len(drift), 'change')} made in the console; the "
-            "warnings above say how to restore each. To prevent this, add --refuse-drift"
+            "warnings above say how to restore each"
         )
     announce_rollout(result)
     return ExitCode.DONE

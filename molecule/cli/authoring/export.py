@@ -4,17 +4,20 @@ Invariant: files are written only if applying them would change nothing, unless 
 between copies. A file with different content is overwritten only with `--overwrite`.
 """
 
+from dataclasses import replace
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 from cyclopts import Parameter
 
 from molecule.cli.authoring.apply import collect_files
 from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.client import routes
-from molecule.model.errors import Conflict
+from molecule.definition.resources.environment_export import without_included_changes
+from molecule.model.errors import Conflict, InvalidInput
 
 
 def export(
@@ -39,13 +42,13 @@ def export(
     ] = False,
     shared: CommonOptions = SHARED,
 ) -> None:
-    """Export an environment's active processes and settings to a folder."""
+    """Export an environment's active processes, settings and tests to a folder."""
     export_request = routes.EXPORT_ENVIRONMENT.request(
         f"export {environment}", environment, query=non_empty(fresh="true", newest="true" * newest)
     )
     with shared.cluster() as cluster:
         try:
-            exported = cluster.request(export_request).value
+            exported = _request_with_tests(cluster, export_request)
         except Failure as failure:
             if failure.problem == Conflict.code:
                 failure.then = "to export the newest copy of each file, add --newest"
@@ -70,10 +73,27 @@ def export(
         )
     written = {file / name: text.encode() for name, text in files.items()}
     _check_no_overwrite(written, overwrite=overwrite)
+    for name, text in exported.get("tests", {}).items():
+        try:
+            _check_no_overwrite({file / name: text.encode()}, overwrite=overwrite)
+            written[file / name] = text.encode()
+        except Failure:
+            output.print_status(
+                f"{file / name} differs from the saved test; --overwrite replaces it"
+            )
     for destination, content in written.items():
         _write(destination, content)
         print(destination)
     _warn_extra_files(file, environment, files)
+
+
+def _request_with_tests(cluster: ClusterClient, request: ApiRequest) -> Any:
+    try:
+        return cluster.request(replace(request, query={**request.query, "tests": "true"})).value
+    except Failure as failure:
+        if failure.problem != InvalidInput.code:
+            raise
+    return cluster.request(request).value  # A node of an earlier release saves no tests.
 
 
 def _check_no_overwrite(written: dict[Path, bytes], *, overwrite: bool) -> None:
@@ -81,7 +101,8 @@ def _check_no_overwrite(written: dict[Path, bytes], *, overwrite: bool) -> None:
         conflicts = [
             str(path)
             for path, content in written.items()
-            if path.exists() and path.read_bytes() != content
+            if path.exists()
+            and without_included_changes(path.read_bytes()) != without_included_changes(content)
         ]
     except OSError as error:
         raise _unwritable(Path(str(error.filename)), error) from None

@@ -10,6 +10,7 @@ from molecule.cli.client.failures import ExitCode
 _PROCESS_COLUMNS: Final = ("process", "change", "version", "was", "trigger", "listener")
 _EFFECT_COLUMNS: Final = ("process", "step", "type", "effect", "connection", "address")
 _DESTINATION_COLUMNS: Final = ("process", "setting", "destination", "change")
+_CONFLICTS: Final = "conflicts (apply needs --on-conflict, or --mine ID or --theirs ID for each)"
 
 
 def show(plan: Mapping[str, Any], *, form: output.OutputFormat) -> int:
@@ -52,6 +53,8 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
         print(f"\n{undeploy.describe(plan['deleted'])}")
     if plan["left_alone"]:
         print(f"\nnot in this folder, will stay active: {', '.join(plan['left_alone'])}")
+    _print_differences(f"changed in {environment}; apply keeps these", plan.get("kept", ()))
+    _print_differences(_CONFLICTS, plan.get("conflicts", ()))
     _print_drift(environment, plan.get("drift", ()))
     for warning in plan["warnings"]:
         output.print_status(f"warning: {warning}")
@@ -63,6 +66,17 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
             f"{environment} requires approval: apply would create a request for another user "
             "to approve"
         )
+
+
+def _print_differences(title: str, differences: Sequence[Mapping[str, Any]]) -> None:
+    if differences:
+        print(f"\n{title}:")
+    for entry in differences:
+        lines = [entry["name"] + (f" [{entry['id']}]" if title == _CONFLICTS else "")]
+        for side in ("mine", "theirs"):
+            lines += (f"  {side:<6} | {line}" for line in (entry[side] or "(absent)").splitlines())
+        for line in lines:
+            print(output.escape_control_characters(f"  {line}"))
 
 
 def _print_drift(environment: str, drift: Sequence[Mapping[str, Any]]) -> None:

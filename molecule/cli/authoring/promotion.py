@@ -11,6 +11,7 @@ from cyclopts import Parameter
 
 from molecule.cli.authoring import required_tests
 from molecule.cli.authoring.apply import announce_rollout
+from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, version_lookup
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
@@ -56,13 +57,15 @@ def promote(
     ] = None,
     reason: _Reason = "",
     file: _Repository = Path(),
+    conflicts: ConflictOptions = UNSETTLED,
     shared: CommonOptions = SHARED,
 ) -> None:
-    """Activate in one environment the exact version that is active in another."""
+    """Activate in one environment the version that is active in another."""
     body: dict[str, Any] = {"from_environment": from_, "environment": to}
     body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
     if trigger:
         body["trigger_on"] = trigger == "on"
+    body |= conflicts.body()
     call = routes.PROMOTE.request(f"promote {process} from {from_} to {to}", process, body=body)
     _activate(call, file, shared)
 
@@ -96,7 +99,8 @@ def rollback(
 def _activate(call: ApiRequest, folder: Path, shared: CommonOptions) -> None:
     with shared.cluster() as cluster:
         result = required_tests.deploy(cluster, call, folder)
-    hidden = ("rolls_out",) if shared.output == "table" else ()
+    in_notes = ("rolls_out", "kept", "conflicts", "has_tests", "failing_tests")
+    hidden = in_notes if shared.output == "table" else ()
     output.show({key: result[key] for key in result if key not in hidden}, form=shared.output)
     for warning in result["warnings"]:
         output.print_status(f"warning: {warning}")

@@ -5,7 +5,7 @@ The cluster does not store comments or key order, so the original ones are not r
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import yaml
@@ -13,6 +13,9 @@ import yaml
 from molecule.model.encoding.exact_number import ExactNumber
 
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
+_INCLUDES: Final = "# Includes console changes:"
+_INCLUDES_LINE: Final = re.compile(_INCLUDES.encode() + rb"([0-9a-f ]*)\r?\n")
+_CHANGES_PER_LINE: Final = 4
 
 
 def format_environment(settings: Mapping[str, Any]) -> str:
@@ -33,6 +36,24 @@ def format_environment(settings: Mapping[str, Any]) -> str:
             key = '"*"' if process == "*" else process
             text += f"  {key}: {'on' if is_on else 'off'}\n"
     return text
+
+
+def format_included_changes(changes: Sequence[str]) -> str:
+    """Return the comment by which an export records that it started from these console changes."""
+    starts = range(0, len(changes), _CHANGES_PER_LINE)
+    return "".join(
+        f"{_INCLUDES} {' '.join(changes[at : at + _CHANGES_PER_LINE])}\n" for at in starts
+    )
+
+
+def included_changes(file: bytes) -> set[str]:
+    """Return the IDs in the comment of `format_included_changes`."""
+    return set(b" ".join(_INCLUDES_LINE.findall(file)).decode().split())
+
+
+def without_included_changes(file: bytes) -> bytes:
+    """Return a file without the comment of `format_included_changes`."""
+    return _INCLUDES_LINE.sub(b"", file)
 
 
 class PortableDumper(yaml.SafeDumper):

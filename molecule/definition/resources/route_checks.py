@@ -46,6 +46,15 @@ def check_route_references(
     definition: ProcessDefinition, environment: Environment, findings: list[Finding]
 ) -> None:
     """Report each route that the process names but the environment does not define."""
+    for where, name, line, column in references_of(definition):
+        if name not in environment.routes:
+            what = f"environment {environment.name} has no route {name}"
+            hint = f"add it under `routes` in environments/{environment.name}.yaml"
+            findings.append(Finding(definition.file, line, column, where, what, hint))
+
+
+def references_of(definition: ProcessDefinition) -> list[tuple[str, str, int, int]]:
+    """Return the field, name, line and column of each route that the process names."""
     deadline = definition.options.deadline
     references = (
         [("options.deadline.notify", deadline.notify, 1, 1)] if deadline and deadline.notify else []
@@ -54,8 +63,4 @@ def check_route_references(
         field = _ROUTE_FIELDS.get(step.type)
         if field and (name := step.config.optional_text(field)):
             references.append((f"{step.path}.{field}", name, step.place.line, step.place.column))
-    for where, name, line, column in references:
-        if name not in environment.routes:
-            what = f"environment {environment.name} has no route {name}"
-            hint = f"add it under `routes` in environments/{environment.name}.yaml"
-            findings.append(Finding(definition.file, line, column, where, what, hint))
+    return references

@@ -39,6 +39,15 @@ def of_files(before: Mapping[str, str], after: Mapping[str, str]) -> str:
     )
 
 
+def replacements(old: Sequence[str], new: Sequence[str]) -> list[tuple[int, int, Sequence[str]]]:
+    """Return each range of the old lines that differs, with the lines that replace it."""
+    return [
+        (start, end, new[new_start:new_end])
+        for kind, start, end, new_start, new_end in _PatienceMatcher(old, new).get_opcodes()
+        if kind != "equal"
+    ]
+
+
 def _long_diff(old: Sequence[str], new: Sequence[str], labels: Sequence[str]) -> Iterator[str]:
     for number, hunk in enumerate(_PatienceMatcher(old, new).get_grouped_opcodes()):
         if not number:

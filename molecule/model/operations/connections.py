@@ -9,6 +9,7 @@ from molecule.model.operations.base import (
     ReadOperation,
     ReasonArguments,
 )
+from molecule.model.operations.deployments import MergeArguments
 from molecule.model.operations.scopes import Scope
 from molecule.model.responses.connections import ConnectionPage, ConnectionShape
 
@@ -21,7 +22,7 @@ class OverrideArguments(ReasonArguments, total=False):
     per_ms: int
 
 
-class DeployArguments(TypedDict, total=False):
+class DeployArguments(MergeArguments, total=False):
     """`is_new` refuses to replace a connection. The connection is sent as the action's files."""
 
     is_new: bool

@@ -1,6 +1,6 @@
 """Operations on deployments and versions."""
 
-from typing import NotRequired, TypedDict
+from typing import Final, Literal, NotRequired, TypedDict
 
 from molecule.model.operations.base import (
     SIGNED_IN,
@@ -10,13 +10,27 @@ from molecule.model.operations.base import (
 )
 from molecule.model.operations.scopes import Scope
 
+Side = Literal["mine", "theirs"]
+SAVED_TESTS_BYTES_MAX: Final = 1024 * 1024
 
-class ApplyArguments(TypedDict, total=False):
+
+class MergeArguments(TypedDict, total=False):
+    """What a deployment started from, and how it treats the changes that others made since."""
+
+    base_version: str
+    base_files: dict[str, str]
+    choices: dict[str, Side]
+    on_conflict: Side
+    overwrite: bool
+    refuse_drift: bool
+    remove_needed: bool
+
+
+class ApplyArguments(MergeArguments, total=False):
     """The options for applying files to an environment."""
 
     settings_only: bool
     prune: bool
-    refuse_drift: bool
     process: str
     instead_of: str
     trigger_on: bool
@@ -31,12 +45,14 @@ class ActivationArguments(ReasonArguments, total=False):
     instead_of: str
 
 
-class PromoteArguments(ActivationArguments):
+class PromoteArguments(ActivationArguments, MergeArguments):
     """The source and target environments of a promotion."""
 
     from_environment: str
     environment: str
     trigger_on: NotRequired[bool]
+    plan: NotRequired[bool]
+    saved_tests: NotRequired[bool]
 
 
 class RollbackArguments(ActivationArguments, total=False):

@@ -72,6 +72,7 @@ class DraftArguments(TypedDict, total=False):
     environment: str
     process: str
     base_version: str
+    base_files: dict[str, str]
     sample_data: dict[str, Any]
     revision: int
 

@@ -35,6 +35,8 @@ from molecule.model.settings.outbound_list import Destination, OutboundList
 from molecule.node.access import version_permissions
 from molecule.node.access.promotion_records import settings_digest
 from molecule.node.actions.deployments.deploy import Deployer
+from molecule.node.actions.deployments.merging import edits
+from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
@@ -111,7 +113,16 @@ class ConnectionDeployer:
         environment, _, name = call.name.partition("/")
         single_process_deployment.check_environment_name(self._state(), environment)
         path = _connection_path(call.files, environment, name)
+        merge = self._deployer.start_merge(call.actor, environment, call.arguments)
         change = await self._start(call)
+        if (
+            merge.has_base
+            and name not in _stored(change).get("connections", {})
+            and not self._users(environment, name)
+        ):
+            raise Conflict(f"{name} was deleted from {environment} in the meantime: add it again")
+        call = replace(call, files=await edits.rebase(merge, self._deployed, call.files))
+        merge.require_settled()
         if call.arguments.get("is_new") and name in _stored(change).get("connections", {}):
             raise Conflict(f"{environment} already has a connection {name}: choose another name")
         options = {"connection": name}
@@ -137,7 +148,7 @@ class ConnectionDeployer:
             if fit["findings"]:
                 raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
         warnings = [f"{name}: {caution}" for caution in described["cautions"]]
-        return await self._apply(call, change, warnings)
+        return await self._apply(call, change, warnings, merge)
 
     @handles_action(DELETE_CONNECTION)
     async def _handle_delete(self, call: ActionCall[NoArguments]) -> View:
@@ -201,7 +212,11 @@ class ConnectionDeployer:
         ]
 
     async def _apply(
-        self, call: ActionCall[Any], change: _SettingsChange, warnings: list[str]
+        self,
+        call: ActionCall[Any],
+        change: _SettingsChange,
+        warnings: list[str],
+        merge: DeploymentMerge | None = None,
     ) -> View:
         environment, _, name = call.name.partition("/")
         await self._deployer.apply(
@@ -211,6 +226,7 @@ class ConnectionDeployer:
             within_s=call.within_s,
             reason=call.reason,
             single=change,
+            merge=merge,
         )
         await call.wait_until_visible()
         return {"environment": environment, "connection": name, "warnings": warnings}

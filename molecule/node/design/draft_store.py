@@ -16,6 +16,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidInput
+from molecule.node.access import saved_tests
 from molecule.node.access.draft_records import DRAFTS, Draft
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.wire.v1 import commands_pb2 as c
@@ -28,7 +29,7 @@ STORED_BYTES_MAX: Final = 32 * 1024 * 1024
 
 _CHUNKS: Final = RecordKind("draft_chunk", str)
 _CHUNK_LENGTH: Final = 60_000
-_PARTS: Final = ("files", "sample_data")
+_PARTS: Final = ("files", "sample_data", "base_files")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +41,8 @@ class StoredDraft:
     chunks: Mapping[str, list[str]]
 
     async def part(self, name: str) -> dict[str, Any]:
-        """Return `files` or `sample_data`."""
-        return await unpack(self.chunks[name])
+        """Return `files`, `sample_data` or `base_files`."""
+        return await unpack(self.chunks[name]) if self.chunks[name] else {}
 
 
 class DraftStore:
@@ -62,6 +63,10 @@ class DraftStore:
             return None
         chunks = {part: list(self._chunks(id_, part)) for part in _PARTS}
         return StoredDraft(draft, self._records.version(DRAFTS, id_), chunks)
+
+    def deployed_tests(self, draft: Draft) -> dict[str, str]:
+        """Return the test files that are saved with the draft's deployed process."""
+        return saved_tests.read(self._state(), draft.environment, draft.process).files
 
     async def write(
         self,
@@ -113,7 +118,7 @@ def changes_to(
 
 
 async def pack(part: str, content: Mapping[str, Any]) -> list[str]:
-    """Return the chunks of `files` or `sample_data`. Raises `InvalidInput` if it is too large."""
+    """Return the chunks of a part of a draft. Raises `InvalidInput` if it is too large."""
     encoded = lossless_json.dumps(content)
     if len(encoded) > PART_BYTES_MAX:
         raise InvalidInput(

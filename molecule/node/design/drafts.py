@@ -11,13 +11,14 @@ from typing import Any, Final
 
 from molecule.access import policy
 from molecule.access.policy import Actor
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations import design
 from molecule.node.access import visibility
 from molecule.node.access.draft_records import Draft
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.request_guard import current_caller
-from molecule.node.design.draft_store import DraftStore, StoredDraft, pack
+from molecule.node.design.draft_store import PART_BYTES_MAX, DraftStore, StoredDraft, pack
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 
 _TESTS: Final = "tests/"
@@ -45,13 +46,14 @@ class DraftHandlers:
     async def _get(self, name: str, _query: Mapping[str, str]) -> View:
         actor = current_caller()
         stored = self._find(actor, design.GET_DRAFT.permission, name)
-        files = await stored.part("files")
+        files, base = await stored.part("files"), await stored.part("base_files")
         may_read = policy.allows(actor, READ_PAYLOADS, stored.draft.resource)
         if not may_read:
-            files = {path: text for path, text in files.items() if not path.startswith(_TESTS)}
+            files, base = _without_tests(files), _without_tests(base)
         return {
             **asdict(stored.draft),
             "files": files,
+            "base_files": base,
             "test_files": list(_tests(files)),
             "sample_data": await stored.part("sample_data") if may_read else {},
             "payloads_withheld": not may_read,
@@ -72,7 +74,9 @@ class DraftHandlers:
             saved_at_ms=now_ms,
         )
         policy.require(call.actor, call.operation.permission, draft.resource)
-        chunks = await _content(call, draft, None)
+        is_fresh = draft.base_version and "base_files" not in arguments
+        tests = self._store.deployed_tests(draft) if is_fresh else {}
+        chunks = await _content(call, draft, None, tests)
         await self._store.write(call.actor, draft, chunks, None, within_s=call.within_s)
         await call.wait_until_visible()
         return asdict(draft)
@@ -91,7 +95,7 @@ class DraftHandlers:
             if policy.allows(call.actor, READ_PAYLOADS, draft.resource):
                 # Otherwise renaming would reveal the payloads.
                 policy.require(call.actor, READ_PAYLOADS, stored.draft.resource)
-        chunks = await _content(call, draft, stored)
+        chunks = await _content(call, draft, stored, {})
         if (draft, chunks) == (stored.draft, stored.chunks):
             # Nothing would be lost, whatever the revision. This makes a save safe to send again.
             return asdict(draft)
@@ -133,17 +137,30 @@ class DraftHandlers:
         return stored
 
 
-async def _content(call: _Call, draft: Draft, before: StoredDraft | None) -> dict[str, list[str]]:
-    """Return the chunks of the call's content. A part that the call omits is kept."""
+async def _content(
+    call: _Call, draft: Draft, before: StoredDraft | None, tests: Mapping[str, str]
+) -> dict[str, list[str]]:
+    """Return the chunks of the call's content, with `tests` added. An omitted part is kept."""
     chunks = dict(before.chunks) if before else {"sample_data": await pack("sample_data", {})}
     files = {path: content.decode() for path, content in call.files.items()}
     sample_data = call.arguments.get("sample_data")
+    base = call.arguments.get("base_files")
     if not policy.allows(call.actor, READ_PAYLOADS, draft.resource):
         if sample_data or _tests(files):
             raise policy.denial(call.actor, READ_PAYLOADS, "to save test cases or sample data")
         sample_data = None
         if files and before:
             files |= _tests(await before.part("files"))
+        if base is not None:
+            base = _without_tests(base) | (
+                _tests(await before.part("base_files")) if before else {}
+            )
+    if tests:
+        base = {path: text for path, text in tests.items() if path not in files}
+        fits = len(lossless_json.dumps(files | base)) <= PART_BYTES_MAX
+        files, base = (files | base, base) if fits else (files, {})
+    if base is not None:
+        chunks["base_files"] = await pack("base_files", dict(sorted(base.items()))) if base else []
     if files:
         chunks["files"] = await pack("files", dict(sorted(files.items())))
     if sample_data is not None:
@@ -153,6 +170,10 @@ async def _content(call: _Call, draft: Draft, before: StoredDraft | None) -> dic
 
 def _tests(files: Mapping[str, Any]) -> dict[str, Any]:
     return {path: text for path, text in files.items() if path.startswith(_TESTS)}
+
+
+def _without_tests(files: Mapping[str, Any]) -> dict[str, Any]:
+    return {path: text for path, text in files.items() if not path.startswith(_TESTS)}
 
 
 def _changed(draft: Draft) -> Conflict:

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.model.encoding import lossless_json
+from molecule.node.access import saved_tests
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.design.draft_store import DraftStore, StoredDraft
 from molecule.node.erasure.content.record_ids import RecordIds
@@ -18,11 +19,15 @@ _SAMPLES: Final = "sample_data"
 
 
 async def search(sources: Sources, subject: Subject) -> AsyncIterator[Finding]:
-    """Yield the drafts and captures that contain the subject's business key."""
+    """Yield the drafts, saved tests and captures that contain the subject's business key."""
     for stored in _drafts(sources, subject.environment):
         if stored.draft.created_at_ms <= subject.until_ms:
             async for finding in _search_draft(sources, subject, stored):
                 yield finding
+    for process, tests in saved_tests.stored_in(sources.state(), subject.environment):
+        if subject.is_quoted(lossless_json.dumps([tests.files, tests.base]).decode()):
+            obstacle = policy_obstacle(sources.state(), subject, process, process=process)
+            yield Finding(Kind.DRAFT, f"{process}/tests", process, obstacle or Obstacle.IN_SOURCE)
     for process, chunks, deletions in webhook_captures.stored(sources.state(), subject.environment):
         request = await draft_store.unpack(chunks)
         removal, _ = await sources.in_thread(partial(_remove, subject, process, request))
@@ -65,7 +70,8 @@ async def _search_draft(
         yield Finding(Kind.DRAFT, draft.id, process, obstacle(), content=content, changes=changes)
     if removal.has_mention or removal.is_inseparable:
         yield Finding(Kind.DRAFT, f"{draft.id}/samples", process, obstacle(match=Match.MENTION))
-    if subject.is_quoted(lossless_json.dumps(await stored.part("files")).decode()):
+    files = [await stored.part(name) for name in ("files", "base_files")]
+    if subject.is_quoted(lossless_json.dumps(files).decode()):
         yield Finding(Kind.DRAFT, f"{draft.id}/files", process, obstacle() or Obstacle.IN_SOURCE)
 
 

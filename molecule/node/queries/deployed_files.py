@@ -57,8 +57,24 @@ class DeployedFiles:
         If versions differ in a file, the copy of the process in `files` wins, or else the newest.
         """
         own = await asyncio.to_thread(_describe, files)
-        edited = {file.name for file in own if file.folder == "processes"}
         settings = await self._sources.settings(environment)
+        available = await self._available(actor, environment, own, settings)
+        selected = await asyncio.to_thread(_select, own, available)
+        return w.Deployed(environment=environment, settings=settings, files=selected)
+
+    async def replaced_by(
+        self, actor: Actor, environment: str, files: Mapping[str, bytes]
+    ) -> dict[str, bytes]:
+        """Return the deployed content that each of `files` replaces, by its path in `files`."""
+        own = await asyncio.to_thread(_describe, files)
+        settings = await self._sources.settings(environment)
+        available = await self._available(actor, environment, own, settings)
+        return {file.path: available[file.key].content for file in own if file.key in available}
+
+    async def _available(
+        self, actor: Actor, environment: str, own: list[_File], settings: bytes
+    ) -> dict[tuple[str, str], _File]:
+        edited = {file.name for file in own if file.folder == "processes"}
         stored = stored_connections.files_in(orjson.loads(settings or b"{}"))
         available = {file.key: file for file in _describe(_encode(stored))}
         connectors: dict[tuple[str, str], list[bytes]] = {}
@@ -80,8 +96,7 @@ class DeployedFiles:
             # Each version has only the operations that it uses.
             merged = await asyncio.to_thread(_merge, tuple(copies))
             available[key] = replace(available[key], content=merged)
-        selected = await asyncio.to_thread(_select, own, available)
-        return w.Deployed(environment=environment, settings=settings, files=selected)
+        return available
 
     async def _files(self, version: Version) -> tuple[_File, ...]:
         """Return a package's files. Known ones are reused, because versions share tables."""

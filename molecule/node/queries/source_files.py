@@ -7,6 +7,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
@@ -17,10 +19,13 @@ from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION
 from molecule.model.settings import site_overrides
-from molecule.node.access import visibility
+from molecule.node.access import saved_tests, visibility
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.request_guard import current_caller
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
-from molecule.node.queries import version_origin
+from molecule.node.queries import setting_origin, version_origin
 from molecule.node.submission.submitter import AskWorker
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
@@ -151,7 +156,9 @@ class SourceQueries:
         active = state.deployed_in(name)
         if not active:
             raise NotFound(f"no process is active in {name}")
-        settings = lossless_json.loads_stored(await self.settings(name))
+        stored = await self.settings(name)
+        changes = setting_origin.active_changes(state, name, stored)
+        settings = lossless_json.loads_stored(stored)
         names = {deployment.process for deployment in active}
         settings["triggers"] = {key: on for key, on in settings["triggers"].items() if key in names}
         for overrides in settings.get("sites", {}).values():
@@ -186,9 +193,20 @@ class SourceQueries:
                 differing=differing,
             )
         files = {**stored_connections.files_in(settings), **files}
-        files[f"environments/{name}.yaml"] = environment_export.format_environment(settings)
-        exported = {"environment": name, "files": dict(sorted(files.items()))}
+        base = environment_export.format_included_changes(changes)
+        files[f"environments/{name}.yaml"] = environment_export.format_environment(settings) + base
+        exported: dict[str, Any] = {"environment": name, "files": dict(sorted(files.items()))}
+        if query.get("tests") == "true":
+            exported["tests"] = await self._readable_tests(active)
         return {**exported, "differing": differing} if differing else exported
+
+    async def _readable_tests(self, active: list[Deployment]) -> dict[str, str]:
+        tests: dict[str, str] = {}
+        async for each in in_slices(active):
+            resource = Resource(each.environment, each.process)
+            if policy.allows(current_caller(), READ_PAYLOADS, resource):
+                tests |= saved_tests.read(self._state(), each.environment, each.process).files
+        return tests
 
     async def _newest_copies(self, active: list[Deployment]) -> dict[str, str]:
         """Return one copy of each file. A copy that was edited in the console wins.

@@ -44,12 +44,14 @@ async def mark(
     read_package: Callable[[Version], Awaitable[bytes]],
     environment: str,
     built: w.BuiltVersion,
+    repository: Mapping[str, bytes] | None = None,
 ) -> list[c.AccessChange]:
-    """Return the records for a version that is deployed on its own; none if it is not new."""
+    """Return the records for a version with changes from the console; none if it is not new."""
     is_known = (ProcessName(built.process), VersionId(built.version)) in state.versions
     if is_known or source_of(state, built.version) == "console":
         return []
-    own = dict(files_of(built.package))
+    texts = files_of(built.package).items()
+    own = {path: text for path, text in texts if (repository or {}).get(path) != text.encode()}
     for deployment in state.deployed_in(environment):
         version = state.versions[deployment.process, deployment.version]
         active = files_of(await read_package(version))

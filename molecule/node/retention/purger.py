@@ -27,7 +27,7 @@ from molecule.model.errors import MoleculeError, OutcomeUnknown, StorageFull
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
-from molecule.node.access import promotion_records
+from molecule.node.access import promotion_records, version_bases
 from molecule.scheduler import retention_cutoffs
 from molecule.storage.retention_sql import Usage
 from molecule.wire.v1 import commands_pb2 as c
@@ -235,7 +235,8 @@ class Purger:
             stored_before_ms=self._now_ms() - settings.early_floor_ms,
         )
         requested = promotion_records.requested_versions(state) if unused else set()
-        due = ["/".join(name) for name in unused if name not in requested]
+        needed = requested | version_bases.needed_versions(state) if unused else set()
+        due = ["/".join(name) for name in unused if name not in needed]
         return due[: self._limits.purge_command_executions_max]
 
     async def purge(self, command: c.PurgeEnded, cutoffs: Cutoffs) -> int:

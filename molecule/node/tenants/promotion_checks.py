@@ -43,13 +43,18 @@ class VersionChecker:
                 f"{environment} requires passing process tests, but the request has no files "
                 "under tests/"
             )
-        async with self._turn:
-            problems = await asyncio.to_thread(self._run, checks, packages, tests)
-        if problems:
+        if problems := await self.problems(checks, packages, tests):
             unlisted = len(problems) - _LISTED_MAX
             lines = [*problems[:_LISTED_MAX], *([f"and {unlisted} more"] if unlisted > 0 else [])]
             summary = f"the change does not meet the promotion rule of {environment}:"
             raise ChecksFailed("\n".join([summary, *lines]))
+
+    async def problems(
+        self, checks: Sequence[str], packages: Sequence[bytes], tests: Mapping[str, bytes]
+    ) -> list[str]:
+        """Return the reasons why the packages fail the checks."""
+        async with self._turn:
+            return await asyncio.to_thread(self._run, checks, packages, tests)
 
     def _run(
         self, checks: Sequence[str], packages: Sequence[bytes], tests: Mapping[str, bytes]

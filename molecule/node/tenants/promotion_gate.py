@@ -66,7 +66,7 @@ class PromotionGate:
         self._sources = sources
         self._state = state
         self._limits = limits
-        self._checker = VersionChecker(limits)
+        self.checker = VersionChecker(limits)
 
     async def deploy(
         self, proposal: Proposal, commit: Callable[[], Awaitable[GroupResult]], *, within_s: float
@@ -110,7 +110,7 @@ class PromotionGate:
         if not rule.checks or not content.new_versions:
             return ()
         packages = [await self._package(proposal, item) for item in content.new_versions]
-        await self._checker.require(content.environment, rule.checks, packages, proposal.files)
+        await self.checker.require(content.environment, rule.checks, packages, proposal.files)
         return rule.checks
 
     async def _describe(self, proposal: Proposal, content: Content) -> ChangeSet:

@@ -347,6 +347,7 @@ def _build_actions(
             site_checks=plan_checks.warnings,
         ),
         VersionActions(
+            deployer=deploy,
             site=deps.config.site,
             node=config.id,
             forwarder=forwarder,

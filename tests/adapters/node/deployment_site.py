@@ -91,6 +91,7 @@ class Site:
         )
 
         self.versions = VersionActions(
+            deployer=self.deploy,
             gate=self.tenants.gate,
             node="n1",
             forwarder=forwarder or node.forwarder,

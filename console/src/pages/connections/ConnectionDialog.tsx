@@ -4,6 +4,7 @@ import { ApiError, request } from "@/api/client";
 import { queryClient, useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { useComponents } from "@/designer/forms/components";
+import { useMergeOnSave } from "@/pages/design/deploy/useMerge";
 import { findConnection, listConnections } from "@/pages/design/draft/connections";
 import type { Connection } from "@/pages/design/draft/connections";
 import { environmentPath, fieldsAt } from "@/pages/design/files";
@@ -40,7 +41,11 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
     chosen || (allowed.includes(FIRST_ENVIRONMENT) ? "" : allowed[0]) || FIRST_ENVIRONMENT;
   const read = useConnectionFiles(environments.data ? [environment] : []);
   const files = read.files.get(environment) ?? {};
-  const existing = name ? findConnection(files, environment, name) : undefined;
+  // The form keeps the values with which it opened, so they are the base of its changes.
+  const [base, setBase] = useState<Files>();
+  if (name && !base && findConnection(files, environment, name)) setBase(files);
+  const merge = useMergeOnSave(environment);
+  const existing = name ? findConnection(base ?? {}, environment, name) : undefined;
   const dependencies = useDependencies(name ? environment : "");
   const users = dependencies.uses
     .filter((use) => use.environment === environment && use.connection === name)
@@ -52,13 +57,17 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
   async function save(connection: Connection, changed: Files) {
     // A deployed process contains the connection's file, so only the environment's may change.
     const fixed = users.length > 0 && { [connection.path]: files[connection.path]! };
+    const base_files =
+      base && Object.fromEntries(Object.entries(base).filter(([path]) => path in changed));
     if (!items.some((each) => each.environment === environment))
       await ensureEnvironment(environment);
     try {
-      const { warnings } = await request("put", "/connections/{environment}/{connection}", {
-        path: { environment, connection: connection.name },
-        body: { files: { ...changed, ...fixed }, is_new: !name },
-      });
+      const { warnings } = await merge.send((choices) =>
+        request("put", "/connections/{environment}/{connection}", {
+          path: { environment, connection: connection.name },
+          body: { files: { ...changed, ...fixed }, is_new: !name, base_files, ...choices },
+        }),
+      );
       toast(`Saved ${connection.name} in ${environment}.`);
       if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
     } catch (error) {
@@ -88,6 +97,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
       {needsApproval && (
         <Notice>This environment requires approval. Another user reviews the change first.</Notice>
       )}
+      {merge.notice}
       <Loaded query={components}>
         {(catalog) =>
           environments.isLoading || (name && (read.isLoading || dependencies.isLoading)) ? (
@@ -99,7 +109,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
           ) : (
             <ConnectionEditor
               {...{ catalog, environment, takenNames }}
-              existing={existing && { ...existing, text: files[existing.path]! }}
+              existing={existing && { ...existing, text: base![existing.path]! }}
               isFileFixed={users.length > 0}
               saveLabel={needsApproval ? "Request approval" : undefined}
               onSave={save}

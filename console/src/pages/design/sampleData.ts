@@ -19,6 +19,8 @@ export type SampleData = {
   templateCases?: string[];
   /** The version that was last sent for approval. */
   requestedVersion?: string;
+  /** The draft's `base_files` once that version is approved. */
+  requestedBase?: Readonly<Record<string, string>>;
 };
 
 const CONTEXT_FIELDS = ["trigger", "values", "tables", "signals", "at"];

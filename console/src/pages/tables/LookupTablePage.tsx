@@ -45,7 +45,7 @@ export default function LookupTablePage() {
             <DialogButton
               icon={Upload}
               need={{ permission: "process.apply", environment }}
-              dialog={(onClose) => <ReplaceDialog {...{ environment, path, onClose }} />}
+              dialog={(onClose) => <ReplaceDialog {...{ environment, path, text, onClose }} />}
             >
               Replace
             </DialogButton>
@@ -54,7 +54,7 @@ export default function LookupTablePage() {
               icon={Pencil}
               need={{ permission: "process.apply", environment }}
               dialog={(onClose) => (
-                <ReplaceDialog {...{ environment, path, onClose }} table={{ name: table, text }} />
+                <ReplaceDialog {...{ environment, path, text, onClose }} name={table} />
               )}
             >
               Edit rows

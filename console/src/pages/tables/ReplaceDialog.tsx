@@ -1,8 +1,10 @@
+import { useState } from "react";
 import { request } from "@/api/client";
 import { useAction } from "@/api/queries";
 import { parseCsv, writeCsv } from "@/designer/lookups/csv";
 import { readTableFile } from "@/designer/lookups/readTableFile";
 import TableDialog from "@/designer/lookups/TableDialog";
+import { useMergeOnSave } from "@/pages/design/deploy/useMerge";
 import { DeployDialog } from "@/pages/environments/DeployDialog";
 import { Badge, Dialog, ErrorNotice, Field, Loading, Notice } from "@/ui";
 import { plural } from "@/ui/format";
@@ -10,8 +12,10 @@ import { plural } from "@/ui/format";
 interface Props {
   environment: string;
   path: string;
+  /** The deployed table, as the page shows it. */
+  text: string;
   /** The table to edit in a grid. Without it, the dialog asks for a file. */
-  table?: { name: string; text: string };
+  name?: string;
   onClose: () => void;
 }
 
@@ -27,27 +31,24 @@ async function readCsv(source: File | string): Promise<{ text: string; warnings:
   }
 }
 
-/** Replace one file among an environment's active files, and deploy them after showing the plan. */
-export function ReplaceDialog({ environment, path, table, onClose }: Props) {
+/** Deploy the changed rows of a table to each process that uses it, after showing the plan. */
+export function ReplaceDialog({ environment, path, name, onClose, ...props }: Props) {
+  const [base] = useState(props.text);
+  const table = name === undefined ? undefined : { name, text: base };
+  const base_files = { [path]: base };
+  const merge = useMergeOnSave(environment);
   const target = { path: { environment } };
   const query = { environment };
-  const activeFiles = async () =>
-    (await request("get", "/environments/{environment}/files", target)).files;
   const planning = useAction(async (source: File | string) => {
-    const [{ text, warnings }, before] = await Promise.all([readCsv(source), activeFiles()]);
-    if (table && before[path] !== table.text) {
-      throw new Error(
-        `The table in ${environment} differs from the one that you edited. Reload the page, or use Replace.`,
-      );
-    }
-    const files = { ...before, [path]: text };
+    const { text, warnings } = await readCsv(source);
+    const files = { [path]: text };
     const { promotion_rule: rule } = await request("get", "/environments/{environment}", target);
     // Under such a rule, a plan fails without test cases. The deployment still runs all checks.
     const plan = rule.includes("tests")
       ? undefined
-      : await request("post", "/apply/plan", { query, body: { files } });
-    const [was, becomes] = [before[path] ?? "", text].map((each) => parseCsv(each).length - 1);
-    return { before, files, rule, plan, warnings, was: was ?? 0, becomes: becomes ?? 0 };
+      : await request("post", "/apply/plan", { query, body: { files, base_files } });
+    const [was, becomes] = [base, text].map((each) => parseCsv(each).length - 1);
+    return { files, rule, plan, warnings, was: was ?? 0, becomes: becomes ?? 0 };
   });
   const isAboutTable = (warning: string) => warning.includes(path);
   const title = `Replace ${path} in ${environment}`;
@@ -88,20 +89,16 @@ export function ReplaceDialog({ environment, path, table, onClose }: Props) {
       </Dialog>
     );
   }
-  const { before, files, rule, plan, was, becomes } = planning.data;
+  const { files, rule, plan, was, becomes } = planning.data;
   return (
     <DeployDialog
       {...{ title, rule, onClose }}
       label="Deploy"
       done={`Replaced ${path} in ${environment}.`}
       run={async (reason, tests) => {
-        if (JSON.stringify(await activeFiles()) !== JSON.stringify(before)) {
-          throw new Error(`Someone deployed to ${environment} after this plan. Start again.`);
-        }
-        const { warnings } = await request("post", "/apply", {
-          query,
-          body: { files: { ...files, ...tests } },
-          reason,
+        const { warnings } = await merge.send((choices) => {
+          const body = { files: { ...files, ...tests }, base_files, ...choices };
+          return request("post", "/apply", { query, body, reason });
         });
         return { warnings: warnings.filter(isAboutTable) };
       }}
@@ -110,6 +107,7 @@ export function ReplaceDialog({ environment, path, table, onClose }: Props) {
         The table changes from {plural(was, "row")} to {plural(becomes, "row")}. Each process that
         uses it gets a new version.
       </p>
+      {merge.notice}
       {planning.data.warnings.length > 0 && (
         <Notice tone="warning">{planning.data.warnings.join("\n")}</Notice>
       )}
@@ -123,7 +121,8 @@ export function ReplaceDialog({ environment, path, table, onClose }: Props) {
           ))}
       </div>
       <Notice tone="warning">
-        Update this file in your repository too, or its next deployment restores the old table.
+        Update this file in your repository too. Until then, deployments and promotions keep these
+        rows.
         {plan?.warnings.filter(isAboutTable).map((warning) => `\n${warning}`)}
       </Notice>
     </DeployDialog>

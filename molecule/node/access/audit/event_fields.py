@@ -39,6 +39,7 @@ _ARGUMENTS: Final = (
     *("node", "dead", "role", "subject", "process", "permissions", "lifetime_ms", "disabled"),
     *("keep_overrides", "key_name", "kept_ms", "documents_kept_ms"),
     *("members_added", "members_removed", "table", "tables", "columns"),
+    *("on_conflict", "choices", "overwrite", "remove_needed"),
 )
 _POLICY_PERMISSIONS: Final = (
     "environment.",
@@ -80,6 +81,7 @@ _READ_ONLY_ACTIONS: Final = frozenset(
     )
 )
 _ACTIONS_WITH_PLAN: Final = (
+    PROMOTE,
     REDRIVE_DEAD_LETTER,
     RESUME_EXECUTION,
     RETRY_EDITED,

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from molecule.model.operations import design, replays
 from molecule.model.operations.base import Operation
+from molecule.model.operations.deployments import EXPORT_FILES, PROMOTE
 from molecule.model.operations.tables_queues_triggers import PUT_ROW
 from molecule.model.operations.webhook_captures import GET_CAPTURE
 from molecule.model.responses.filtering import Shape, View, fields_of
@@ -19,6 +20,8 @@ from molecule.wire.v1 import door_pb2 as d
 _EMPTY: Final[tuple[object, ...]] = (None, [], (), {})
 _UNMODELLED_PAYLOADS: Final = {
     design.GET_DRAFT.name: ("sample_data", "test_files"),
+    EXPORT_FILES.name: ("tests",),
+    PROMOTE.name: ("failing_tests",),
     design.GET_TEST_CASE.name: ("case",),
     replays.REPLAY_TEST_CASE.name: ("case",),
     design.RUN_STEP.name: ("documents", "answers"),

@@ -17,7 +17,12 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.records.listener import Listener
 from molecule.definition.resources import stored_connections
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.deployments import GET_VERSION, PLAN_APPLY, ApplyArguments
+from molecule.model.operations.deployments import (
+    EXPORT_FILES,
+    GET_VERSION,
+    PLAN_APPLY,
+    ApplyArguments,
+)
 from molecule.node.access import site_attachment_records, visibility
 from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions.deployments import (
@@ -30,9 +35,12 @@ from molecule.node.actions.deployments import (
     undeploy,
 )
 from molecule.node.actions.deployments.deploy import Deployer
+from molecule.node.actions.deployments.merging import process_tests
+from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.network.placement_advice import PlanAdvisor
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import JsonObject, SourceQueries
+from molecule.node.queries.version_origin import files_of
 from molecule.node.tenants import planned_destinations, promotion_diffs
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.node.tenants.single_process_deployment import SingleProcess
@@ -84,6 +92,7 @@ class ApplyPlanner:
             settings_only=settings_only,
             prune=prune,
             single=single,
+            merge=self._deployer.start_merge(call.actor, call.name, call.arguments),
         )
 
     async def plan(
@@ -95,12 +104,14 @@ class ApplyPlanner:
         settings_only: bool = False,
         prune: bool = False,
         single: SingleProcess | None = None,
+        merge: DeploymentMerge | None = None,
     ) -> JsonObject:
         """Return the changes to processes and settings, and any missing values or credentials.
 
-        Raises the errors that `apply` would raise.
+        Raises the errors that `apply` would raise, but returns the conflicts.
         """
         site_attachment_records.require_unmanaged(self._state(), actor, environment)
+        merge = merge or self._deployer.start_merge(actor, environment, {})
         reply = await self._deployer.build(
             environment,
             files,
@@ -108,6 +119,7 @@ class ApplyPlanner:
             prune=prune,
             single=single,
             may_change=partial(policy.allows, actor, PLAN_APPLY.permission),
+            merge=merge,
         )
         await self._deployer.check_outbound(actor, environment, reply)
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
@@ -136,7 +148,7 @@ class ApplyPlanner:
             self._sources,
             environment,
             reply,
-            files=files,
+            files={**files, **{path: text.encode() for path, text in merge.files.items()}},
             settings=settings,
             left_alone=left_alone,
         )
@@ -144,18 +156,33 @@ class ApplyPlanner:
             "environment": environment,
             "is_new": environment not in state.environments,
             "changes": environment not in state.environments
-            or bool(settings or pruned)
+            or bool(settings or pruned or merge.conflicts)
+            or (merge.has_base and process_tests.are_changed(merge))
             or stored_connections.texts_by_name(current_settings)
             != stored_connections.texts_by_name(reply.environment_settings)
             or any(process["change"] != "unchanged" for process in processes),
+            **merge.view(),
+            "version_paths": sorted(files_of(reply.versions[0].package)) if single else [],
+            "merged_files": {
+                path: text
+                for path, text in merge.files.items()
+                if path != merge.settings_path or merge.allows(EXPORT_FILES.permission)
+            },
             "needs_approval": needs_approval,
             "processes": processes,
             "settings": settings,
             "affected": impact.affected,
             "drift": []
-            if single
+            if single or merge.has_base or merge.conflicts
             else await drift.find(
-                state, self._sources, actor, environment, reply, pruned=pruned, with_diffs=True
+                state,
+                self._sources,
+                actor,
+                environment,
+                reply,
+                pruned=pruned,
+                merged=merge.unmerged,
+                with_diffs=True,
             ),
             "destinations": await planned_destinations.plan(
                 state, self._sources, environment, reply, left_alone=left_alone
@@ -178,6 +205,7 @@ class ApplyPlanner:
                 undeploy.deletion_view(state, deployment) for deployment in pruned
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune)
+            + merge.notes
             + impact.warnings
             + await changed_defaults.for_build(state, self._sources, environment, reply)
             + await site_send_warnings.for_build(state, self._sources, environment, reply)

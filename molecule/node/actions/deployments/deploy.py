@@ -4,10 +4,13 @@ A validation error in any file changes nothing, and all errors are
 reported together. `deploy_batches.py` handles deployments that are too large for one entry.
 """
 
+import asyncio
+import contextlib
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import orjson
 
@@ -24,6 +27,7 @@ from molecule.config import Limits
 from molecule.definition.resources import stored_connections
 from molecule.model.errors import (
     ApprovalRequired,
+    Conflict,
     Finding,
     InvalidInput,
     InvalidProcess,
@@ -34,10 +38,10 @@ from molecule.model.errors import (
 )
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.model.operations.deployments import APPLY, ApplyArguments
+from molecule.model.operations.deployments import APPLY, ApplyArguments, MergeArguments
 from molecule.model.settings import site_overrides
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.access import apply_checks, site_attachment_records
+from molecule.node.access import apply_checks, saved_tests, site_attachment_records
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
     changed_defaults,
@@ -51,10 +55,12 @@ from molecule.node.actions.deployments import (
     undeploy,
 )
 from molecule.node.actions.deployments.incremental_builds import IncrementalBuilds
+from molecule.node.actions.deployments.merging import bases, edits, process_tests, repositories
+from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries import version_origin
+from molecule.node.queries import setting_origin, version_origin
 from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
@@ -68,6 +74,8 @@ from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.node.tenants.single_process_deployment import SingleProcess
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+
+_MERGE_RETRIES: Final = 4
 
 
 class Deployer:
@@ -91,7 +99,7 @@ class Deployer:
         self._site = site
         self._bindings = bindings or BindingStore(records, state, sources)
         self.deployed_files = deployed
-        self._records = records
+        self.records = records
         self._gate = gate
         self._state = state
         self._sources = sources
@@ -100,9 +108,36 @@ class Deployer:
         self._ask_worker = ask_worker
         self._limits = limits
         self._builds = IncrementalBuilds(self._build_folder, limits)
+        self._committing = asyncio.Lock()
 
     @handles_action(APPLY)
     async def _handle_apply(self, call: ActionCall[ApplyArguments]) -> View:
+        for _ in range(_MERGE_RETRIES):
+            merge = self.start_merge(call.actor, call.name, call.arguments)
+            try:
+                return await self._apply_call(call, merge)
+            except Conflict:
+                if not merge.is_outdated:
+                    raise
+        return await self._apply_call(call, self.start_merge(call.actor, call.name, call.arguments))
+
+    def start_merge(
+        self, actor: Actor, environment: str, options: MergeArguments
+    ) -> DeploymentMerge:
+        """Return the merge of one request, against the environment as it is now."""
+        if options.get("refuse_drift"):  # Drift is what the files alone would replace.
+            options = {**options, "overwrite": True}
+        return DeploymentMerge(
+            self._state,
+            self._sources,
+            self._build_folder,
+            self._limits,
+            actor,
+            environment,
+            options,
+        )
+
+    async def _apply_call(self, call: ActionCall[ApplyArguments], merge: DeploymentMerge) -> View:
         result = await self.apply(
             call.actor,
             call.name,
@@ -114,6 +149,7 @@ class Deployer:
             single=await self.single_process(call),
             folders=call.arguments.get("folders"),
             refuse_drift=bool(call.arguments.get("refuse_drift")),
+            merge=merge,
         )
         await call.wait_until_visible()
         for each in result["processes"]:
@@ -139,13 +175,17 @@ class Deployer:
         single: SingleProcess | None = None,
         folders: hub_source_files.Versions | None = None,
         refuse_drift: bool = False,
+        merge: DeploymentMerge | None = None,
     ) -> Mapping[str, Any]:
         """Deploy the files of a user's repository to `environment`.
 
         Raises `InvalidProcess` with all validation errors, in which case the active versions do not
-        change. With `refuse_drift`, raises `Conflict` instead of replacing a console change.
+        change. Raises `Conflict` for a part that others have changed too, and with `refuse_drift`
+        for any console change that the files lack.
         """
         site_attachment_records.require_unmanaged(self._state(), actor, environment)
+        merge = merge or self.start_merge(actor, environment, {"overwrite": refuse_drift})
+        is_edit = single is not None or merge.has_base
         reply = await self.build(
             environment,
             files,
@@ -154,6 +194,7 @@ class Deployer:
             single=single,
             folders=folders,
             may_change=partial(policy.allows, actor, APPLY.permission),
+            merge=merge,
         )
         defaults = await changed_defaults.for_build(
             self._state(), self._sources, environment, reply
@@ -164,11 +205,18 @@ class Deployer:
             settings = await self._sources.settings(environment)
             changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)
             changes.require_apply(actor, pruned)
+        merge.require_settled()
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         replaced = []
-        if single is None:
+        if not is_edit:
             replaced = await drift.find(
-                self._state(), self._sources, actor, environment, reply, pruned=pruned
+                self._state(),
+                self._sources,
+                actor,
+                environment,
+                reply,
+                pruned=pruned,
+                merged=merge.unmerged,
             )
         if replaced and refuse_drift:
             raise drift.refusal(environment, replaced)
@@ -177,8 +225,13 @@ class Deployer:
             activation = commands[-1].activate_version
             activation.replaces = single.replaces(self._state(), activation.version)
             commands = commands if single.changes_settings else commands[1:]
-        await self._record_origin(
-            actor, environment, reply, single, settings_only=settings_only, within_s=within_s
+        elif is_edit and single is None and reply.versions:
+            commands = commands[1:]
+        self._expect_merged_versions(merge, commands)
+        versions = {} if settings_only else {each.process: each.version for each in reply.versions}
+        self._require_current(merge, reply, single)
+        await self._record_bases(
+            merge, reply, is_edit=is_edit, settings_only=settings_only, within_s=within_s
         )
         # Deletions precede activations, because they may release a listener's path.
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
@@ -186,9 +239,10 @@ class Deployer:
         packages = {built.process: built.package for built in reply.versions}
 
         async def commit() -> GroupResult:
-            if single is not None:  # The gate's checks may have taken seconds.
-                single.check(self._state(), reply.versions[0].version if reply.versions else "")
-            return await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
+            async with self._committing if merge.has_base else contextlib.nullcontext():
+                # The gate's checks may have taken seconds.
+                self._require_current(merge, reply, single)
+                return await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
 
         # This precedes the gate, because an approval later commits the deployment by itself.
         await self._bindings.commit(actor, bindings)
@@ -203,21 +257,11 @@ class Deployer:
             packages,
         )
         try:
-            result = await self._gate.deploy(proposal, commit, within_s=within_s)
+            async with process_tests.saving(merge, self.records, versions, within_s=within_s):
+                result = await self._gate.deploy(proposal, commit, within_s=within_s)
+                _require_applied(result, environment, single, settings_only=settings_only)
         except ApprovalRequired as pending:
             raise drift.added_to_request(pending, replaced) from None
-        for outcome in result.outcomes:
-            if isinstance(outcome, Rejected) and outcome.reason == "overtaken" and not single:
-                raise OutcomeUnknown(
-                    "the settings were applied, but some triggers were not switched "
-                    "because other versions became active in the meantime; apply the "
-                    "settings again"
-                )
-            if isinstance(outcome, Rejected):
-                # A concurrent apply may have taken a listener path since it was checked.
-                raise rejections.rejection_error(
-                    outcome, environment=environment, process=single.process if single else ""
-                )
         rolls_out = site_attachment_records.has_sites(self._state(), environment)
         stored = orjson.loads(reply.environment_settings) if rolls_out else {}
         return {
@@ -236,35 +280,72 @@ class Deployer:
             "deleted": deleted,
             "rolls_out": rolls_out,
             "drift": replaced,
+            **merge.view(),
             "warnings": self.warnings(environment, reply, prune=prune)
+            + merge.warnings()
             + defaults
             + await site_send_warnings.for_build(self._state(), self._sources, environment, reply)
             + [drift.describe_replaced(environment, entry) for entry in replaced],
         }
 
-    async def _record_origin(
+    def _require_current(
+        self, merge: DeploymentMerge, reply: w.WorkerReply, single: SingleProcess | None
+    ) -> None:
+        """Raise `Conflict` if the deployment would overwrite an edit made since it was built."""
+        state, processes = self._state(), [built.process for built in reply.versions]
+        active = filter(None, map(merge.active, processes))
+        has_edits = single is None and (
+            setting_origin.marks(state, merge.environment)
+            or any(version_origin.source_of(state, each.version) == "console" for each in active)
+        )
+        if merge.has_base or has_edits:
+            merge.require_current(processes)
+        if single is not None:
+            single.check(state, reply.versions[0].version if reply.versions else "")
+
+    def _expect_merged_versions(self, merge: DeploymentMerge, commands: list[c.Command]) -> None:
+        """Activate a merged version only in place of the one that it was merged with."""
+        for activation in (command.activate_version for command in commands):
+            is_merged = merge.has_base or activation.process in merge.unmerged
+            if is_merged and (active := merge.active(activation.process)):
+                activation.replaces = active.version
+
+    async def _record_bases(
         self,
-        actor: Actor,
-        environment: str,
+        merge: DeploymentMerge,
         reply: w.WorkerReply,
-        single: SingleProcess | None,
         *,
+        is_edit: bool,
         settings_only: bool,
         within_s: float,
     ) -> None:
-        """Record what a single process changes, or that a repository now contains such changes."""
-        state, sources = self._state(), self._sources
-        if single is None:
-            changes = drift.unmark_settings(state, environment, reply)
-            changes += [] if settings_only else version_origin.unmark(state, reply.versions)
-        else:
-            current = await sources.settings(environment)
-            changes = drift.mark_settings(
-                state, environment, current, reply.environment_settings, reply.versions
-            )
-            for built in reply.versions:
-                changes += await version_origin.mark(state, sources.package, environment, built)
-        await drift.commit(self._records, actor, changes, within_s=within_s)
+        changes = list(merge.marks)
+        if not settings_only:
+            changes += await (bases.after_edit if is_edit else bases.after_apply)(merge, reply)
+        for built in merge.unmerged.values():
+            if merge.allows(APPLY.permission, built.process):
+                await self.store_version(merge.actor, built, within_s=within_s)
+        await drift.commit(self.records, merge.actor, changes, within_s=within_s)
+
+    async def store_version(self, actor: Actor, built: w.BuiltVersion, *, within_s: float) -> None:
+        """Store a version without activating it."""
+        if commands := await self._put_commands(actor, built):
+            result = await self._forwarder.propose_with_retry(commands, within_s=within_s)
+            rejections.require_applied(result)
+
+    async def _put_commands(self, actor: Actor, built: w.BuiltVersion) -> list[c.Command]:
+        """Return the command that stores a version, unless it is stored already."""
+        stored = self._state().versions.get((ProcessName(built.process), VersionId(built.version)))
+        if stored is not None and not lacks_traits(self._state(), stored, built.options.traits):
+            return []
+        version = c.PutVersion(
+            process=built.process,
+            version=built.version,
+            options=built.options,
+            package=await self._payloads.payload(built.package),
+            actor=protobuf_conversion.actor_to_wire(actor),
+        )
+        return [c.Command(version=1, put_version=version)]
 
     async def build(
         self,
@@ -276,11 +357,13 @@ class Deployer:
         single: SingleProcess | None = None,
         folders: hub_source_files.Versions | None = None,
         may_change: Callable[[Resource], bool] = lambda _: True,
+        merge: DeploymentMerge | None = None,
     ) -> w.WorkerReply:
         """Have a worker build and validate the files, without proposing anything.
 
         With `settings_only`, the reply contains the currently active versions instead of the new
-        ones. With `folders`, the files are those of a deployment from the hub.
+        ones. With `folders`, the files are those of a deployment from the hub. With `merge`, the
+        reply also has what others have changed since the files' base.
         """
         if not environment:
             raise InvalidInput("specify the environment to apply to", field="environment")
@@ -294,7 +377,11 @@ class Deployer:
         if folders is None and single is None and not settings_only:
             cluster_capacity.check_files(self._state(), self._limits, environment, files)
         if folders is None:
-            reply = await self._build_local(environment, files, single)
+            reply = await (
+                self._build_merged(merge, files, single, settings_only=settings_only, prune=prune)
+                if merge and merge.actor.kind is not ActorKind.HUB
+                else self._build_local(environment, files, single)
+            )
             await changed_defaults.reissue_pinned(
                 self._state(), self._sources, environment, reply, may_change
             )
@@ -306,10 +393,12 @@ class Deployer:
         reply.environment_settings = stored_connections.carry_over(
             await self._sources.settings(environment),
             reply.environment_settings,
-            {} if single else files,
+            {} if single else (merge and merge.repository) or files,
         )
         if settings_only:
             reply = await self._with_active_versions(environment, reply)
+        if merge is not None:
+            repositories.keep_triggers(merge, reply)
         if single is not None:
             reply = single.narrow(self._state(), reply)
         cluster_capacity.check_build(
@@ -328,6 +417,55 @@ class Deployer:
             self._state(), environment, current, reply.environment_settings
         )
         return reply
+
+    async def _build_merged(
+        self,
+        merge: DeploymentMerge,
+        files: Mapping[str, bytes],
+        single: SingleProcess | None,
+        *,
+        settings_only: bool,
+        prune: bool,
+    ) -> w.WorkerReply:
+        if single is not None:
+            return await self._build_draft(merge, files, single)
+        if merge.has_base and (prune or settings_only):
+            raise InvalidInput(
+                "a base cannot be combined with prune or settings_only", field="base_files"
+            )
+        if merge.has_base:
+            return await edits.build_shared(merge, files)
+        build = partial(self._builds.build, merge.environment)
+        reply = await repositories.build(
+            merge, files, build, settings_only=settings_only, prune=prune
+        )
+        if not settings_only and any(path.startswith(saved_tests.FOLDER) for path in files):
+            tests = await asyncio.to_thread(process_tests.by_process, files)
+            async for process in in_slices([built.process for built in reply.versions]):
+                if merge.allows(APPLY.permission, process):
+                    await process_tests.merge_delivered(merge, process, tests.get(process, {}))
+        return reply
+
+    async def _build_draft(
+        self, merge: DeploymentMerge, files: Mapping[str, bytes], single: SingleProcess
+    ) -> w.WorkerReply:
+        environment, merged = merge.environment, files
+        if single.process:  # A connection's form has been merged before its own checks.
+            await process_tests.merge_edit(merge, single.process, files)
+            merged = await edits.rebase(merge, self.deployed_files, files, single.process)
+        if merged == files:
+            return await self._build_local(environment, files, single)
+        deployed = await self.deployed_files.under(merge.actor, environment, merged)
+        try:
+            with merge.validating():
+                return await self._build_local(
+                    environment, merged, replace(single, deployed=deployed)
+                )
+        except Conflict:
+            await self._build_local(
+                environment, files, single
+            )  # The draft's own errors come first.
+            raise
 
     async def _build_local(
         self, environment: str, files: Mapping[str, bytes], single: SingleProcess | None
@@ -493,8 +631,7 @@ class Deployer:
             (
                 f"process {process} is not in this folder and stays active, but "
                 f"environments/{environment}.yaml no longer defines its connection "
-                f"{connection}, so it will fail (add the connection to that file; each apply "
-                "replaces the settings of the whole environment)"
+                f"{connection}, so it will fail (add the connection to that file)"
             )
             for process, connection in sorted(lost)
         ]
@@ -544,18 +681,26 @@ class Deployer:
                 actor=wire_actor,
                 replaces=built.version if settings_only else "",
             )
-            stored = state.versions.get((name, VersionId(built.version)))
-            if stored is None or lacks_traits(state, stored, built.options.traits):
-                version = c.PutVersion(
-                    process=built.process,
-                    version=built.version,
-                    options=built.options,
-                    package=await self._payloads.payload(built.package),
-                    actor=wire_actor,
-                )
-                commands.append(c.Command(version=1, put_version=version))
+            commands += await self._put_commands(actor, built)
             commands.append(c.Command(version=1, activate_version=activate))
         return commands
+
+
+def _require_applied(
+    result: GroupResult, environment: str, single: SingleProcess | None, *, settings_only: bool
+) -> None:
+    for outcome in result.outcomes:
+        if isinstance(outcome, Rejected) and outcome.reason == "overtaken" and settings_only:
+            raise OutcomeUnknown(
+                "the settings were applied, but some triggers were not switched "
+                "because other versions became active in the meantime; apply the "
+                "settings again"
+            )
+        if isinstance(outcome, Rejected):
+            # A concurrent apply may have taken a listener path since it was checked.
+            raise rejections.rejection_error(
+                outcome, environment=environment, process=single.process if single else "a process"
+            )
 
 
 async def check_shared_settings(

@@ -1,30 +1,23 @@
-"""Find the changes made in the console that applying a repository would replace.
-
-A record names the value that the console deployed, and counts only while that value is active.
-Records can therefore be written before a deployment that may still fail or wait for approval.
-"""
+"""Find the changes made in the console that applying a repository would replace."""
 
 import asyncio
 import contextlib
-import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.definition.resources import stored_connections
 from molecule.model.encoding import lossless_json, unified_diff
 from molecule.model.errors import ApprovalRequired, Conflict, NeedsFinalize
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import GET_CONNECTION_FILES
 from molecule.model.operations.deployments import GET_VERSION
 from molecule.node.access.promotion_records import CHANGE_SETS
-from molecule.node.access.record_store import RecordKind, RecordStore
-from molecule.node.actions.deployments import setting_changes
-from molecule.node.queries import version_origin
+from molecule.node.access.record_store import RecordStore
+from molecule.node.queries import setting_origin, version_origin
+from molecule.node.queries.setting_origin import STORED_FILE, digest
 from molecule.node.queries.source_files import SourceQueries, short_version
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -32,21 +25,7 @@ from molecule.wire.v1 import worker_pb2 as w
 Drift = dict[str, Any]
 
 _KINDS: Final = {"processes": "process", "connections": "connection", "tables": "table"}
-_STORED_FILE: Final = "connections/"
-"""Starts the name under which a connection file in the settings is marked, as a setting is."""
-_VALUES_MAX: Final = 8
-"""How many values are remembered per setting, because a newer one may never become active."""
 _NAMED_MAX: Final = 10
-
-
-@dataclass(frozen=True, slots=True)
-class _ConsoleSetting:
-    environment: str
-    name: str
-    digests: tuple[str, ...]
-
-
-_CONSOLE_SETTINGS: Final = RecordKind("console_setting", _ConsoleSetting)
 
 
 async def commit(
@@ -68,39 +47,17 @@ def mark_settings(
     """Return the records for the settings and triggers that a console deployment changes."""
     before = _effective(state, environment, current)
     after = _effective(state, environment, wanted, built)
-    marked = _marked_settings(state, environment)
+    marked = setting_origin.marks(state, environment)
     changes = []
     for name in sorted(before.keys() | after.keys()):
-        active, new = _digest(before.get(name)), _digest(after.get(name))
+        active, new = digest(before.get(name)), digest(after.get(name))
         if active != new:
-            earlier = sorted(marked.get(name, ()), key=active.__ne__)
-            digests = tuple(dict.fromkeys((new, *earlier)))[:_VALUES_MAX]
-            record = _ConsoleSetting(environment, name, digests)
-            changes.append(_CONSOLE_SETTINGS.put(_digest([environment, name]), record))
-    return changes
-
-
-def unmark_settings(
-    state: ClusterState, environment: str, reply: w.WorkerReply
-) -> list[c.AccessChange]:
-    """Return the changes which record that a repository contains the console's values."""
-    if not (marked := _marked_settings(state, environment)):
-        return []
-    wanted = _effective(state, environment, reply.environment_settings, reply.versions)
-    built = {version.process for version in reply.versions}
-    left_alone = {
-        f"triggers.{each.process}"
-        for each in state.deployed_in(environment)
-        if each.process not in built
-    }
-    changes = []
-    for name, digests in marked.items():
-        if name not in left_alone and (in_files := _digest(wanted.get(name))) in digests:
-            key = _digest([environment, name])
-            rest = _ConsoleSetting(environment, name, tuple(d for d in digests if d != in_files))
-            changes.append(
-                _CONSOLE_SETTINGS.put(key, rest) if rest.digests else _CONSOLE_SETTINGS.delete(key)
-            )
+            values = marked.get(name, {})
+            newest = {
+                each: values.get(each, "") for each in (new, active) if each in (new, *values)
+            }
+            values = newest | values | {new: values.get(active, active)}
+            changes.append(setting_origin.put(state, environment, name, values))
     return changes
 
 
@@ -112,10 +69,14 @@ async def find(
     reply: w.WorkerReply,
     *,
     pruned: Iterable[Deployment],
+    merged: Collection[str] = (),
     with_diffs: bool = False,
 ) -> list[Drift]:
-    """Return the console's files and settings that a build, with its deletions, would replace."""
-    packages = {built.process: built.package for built in reply.versions}
+    """Return the console's files and settings that a build, with its deletions, would replace.
+
+    The versions of the `merged` processes already contain the console's changes.
+    """
+    packages = {each.process: each.package for each in reply.versions if each.process not in merged}
     packages |= {deployment.process: b"" for deployment in pruned}
     found: dict[tuple[str, str], Drift] = {}
     for deployment in sorted(state.deployed_in(environment), key=lambda each: each.process):
@@ -139,20 +100,20 @@ async def find(
     settings = await _find_settings(state, sources, environment, reply)
     may_read = policy.allows(actor, GET_CONNECTION_FILES.permission, Resource(environment))
     used = {
-        f"{_STORED_FILE}{gate.connection}.yaml"
+        f"{STORED_FILE}{gate.connection}.yaml"
         for each in state.deployed_in(environment)
         for gate in state.versions[each.process, each.version].gates
     }
     for setting in settings:
         path, text = setting["name"], setting["was"]
         # A process's own copy of the file takes precedence, and has been compared above.
-        if path.startswith(_STORED_FILE) and text is not None and path not in used:
+        if path.startswith(STORED_FILE) and text is not None and path not in used:
             found[path, text] = {"kind": "connection", "name": path, "process": "", "version": ""}
             if with_diffs and may_read:
                 found[path, text]["diff"] = await asyncio.to_thread(
                     unified_diff.of_file, path, text, setting["becomes"], ("before", "after")
                 )
-    settings = [each for each in settings if not each["name"].startswith(_STORED_FILE)]
+    settings = [each for each in settings if not each["name"].startswith(STORED_FILE)]
     return [*found.values(), *_find_rollbacks(state, environment, reply.versions), *settings]
 
 
@@ -189,49 +150,21 @@ def _find_rollbacks(
 async def _find_settings(
     state: ClusterState, sources: SourceQueries, environment: str, reply: w.WorkerReply
 ) -> list[Drift]:
-    if not (marked := _marked_settings(state, environment)):
+    if not (marked := setting_origin.marks(state, environment)):
         return []
     before = _effective(state, environment, await sources.settings(environment))
     after = _effective(state, environment, reply.environment_settings, reply.versions)
     return [
         {"kind": "setting", "name": name, "was": before.get(name), "becomes": after.get(name)}
         for name, digests in sorted(marked.items())
-        if (active := _digest(before.get(name))) in digests and active != _digest(after.get(name))
+        if (active := digest(before.get(name))) in digests and active != digest(after.get(name))
     ]
-
-
-def _marked_settings(state: ClusterState, environment: str) -> dict[str, tuple[str, ...]]:
-    records = state.access.kinds.get(_CONSOLE_SETTINGS.name, {}).values()
-    settings = map(_CONSOLE_SETTINGS.decode, records)
-    return {each.name: each.digests for each in settings if each.environment == environment}
 
 
 def _effective(
     state: ClusterState, environment: str, settings: bytes, built: Iterable[w.BuiltVersion] = ()
 ) -> dict[str, Any]:
-    """Return the settings by name, with each trigger as it is switched once `built` is active.
-
-    The console switches a trigger without changing the stored settings.
-    """
-    files = stored_connections.texts_by_name(settings).items()
-    flat = setting_changes.flatten(settings, ())
-    flat |= {f"{_STORED_FILE}{name}.yaml": text for name, text in files}
-    switches: dict[str, bool] = {
-        each.process: each.trigger_on for each in state.deployed_in(environment)
-    }
-    switches |= {version.process: version.trigger_on for version in built}
-    others = {name: value for name, value in flat.items() if not name.startswith("triggers.")}
-    return others | {f"triggers.{process}": True for process, is_on in switches.items() if is_on}
-
-
-def _digest(value: Any) -> str:
-    return hashlib.sha256(lossless_json.dumps(_sorted(value))).hexdigest()[:32]
-
-
-def _sorted(value: Any) -> Any:
-    if isinstance(value, Mapping):
-        return {key: _sorted(value[key]) for key in sorted(value)}
-    return [_sorted(item) for item in value] if isinstance(value, list) else value
+    return setting_origin.by_name(setting_origin.effective(state, environment, settings, built))
 
 
 def describe_replaced(environment: str, entry: Drift) -> str:

@@ -1,5 +1,7 @@
 """Promote and roll back: activate another stored version without rebuilding it.
 
+A promotion builds a new version only to keep the changes that were made in its target.
+
 The version is first validated against the target environment's settings. If it cannot run there,
 the error names what is missing.
 
@@ -7,8 +9,8 @@ Invariant: the command is never retried after an unknown outcome, because that c
 that an operator made in between.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, replace
 
 import orjson
 
@@ -21,7 +23,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment, Versi
 from molecule.cluster.views import outbound_views
 from molecule.config import Limits
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
-from molecule.model.naming.ids import ProcessName
+from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.deployments import (
     APPLY,
     PROMOTE,
@@ -36,10 +38,14 @@ from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
     changed_defaults,
     cluster_capacity,
+    drift,
     missing_credentials,
     required_software,
     site_send_warnings,
 )
+from molecule.node.actions.deployments.deploy import Deployer
+from molecule.node.actions.deployments.merging import bases, process_tests, promoted_versions
+from molecule.node.actions.deployments.merging.promoted_versions import Promotion
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import (
     JsonObject,
@@ -80,11 +86,13 @@ class VersionActions:
         sources: SourceQueries,
         state: Callable[[], ClusterState],
         gate: PromotionGate,
+        deployer: Deployer,
         limits: Limits,
         site: SiteSettings | None = None,
     ) -> None:
         self._site = site
         self._gate = gate
+        self._deployer = deployer
         self._node = node
         self._forwarder = forwarder
         self._sources = sources
@@ -94,7 +102,12 @@ class VersionActions:
     @handles_action(PROMOTE)
     async def _handle_promote(self, call: ActionCall[PromoteArguments]) -> View:
         result = await self.promote(
-            call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
+            call.actor,
+            call.name,
+            call.arguments,
+            within_s=call.within_s,
+            files=call.files,
+            catch_up=call.wait_until_visible,
         )
         await call.wait_until_visible()
         return result
@@ -107,6 +120,7 @@ class VersionActions:
         *,
         within_s: float,
         files: Mapping[str, bytes] | None = None,
+        catch_up: Callable[[], Awaitable[object]] | None = None,
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
         state, name = self._state(), ProcessName(process)
@@ -133,6 +147,19 @@ class VersionActions:
             trigger_on=fields.get("trigger_on"),
         )
         _check_expected_version(activation, fields)
+        merge = self._deployer.start_merge(actor, target, fields)
+        promotion = await promoted_versions.prepare(merge, source_deployment, self._gate.checker)
+        if fields.get("plan"):
+            return _planned(activation, promotion)
+        merge.require_settled()
+        if fields.get("saved_tests"):
+            activation = replace(activation, files={**promotion.tests, **activation.files})
+        if (built := promotion.built) is not None:
+            await self._deployer.store_version(actor, built, within_s=within_s)
+            if catch_up is not None:
+                await catch_up()
+            version = self._state().versions[name, VersionId(built.version)]
+            activation = replace(activation, version=version)
         fit = await self._check_fit(activation)
         source_values = orjson.loads(await self._sources.settings(source))["values"]
         # A value that the source does not set either is optional, or is a bug in the process.
@@ -147,7 +174,14 @@ class VersionActions:
                     for value in lacking
                 )
             )
-        return await self._activate(actor, activation, fit, within_s=within_s)
+        records, versions = self._deployer.records, {process: activation.version.id}
+        changes = await bases.after_promotion(merge, process, source_deployment.version, built)
+        if activation.trigger_on is not None:
+            changes += await bases.after_switch(merge, process, is_on=activation.trigger_on)
+        await drift.commit(records, actor, changes, within_s=within_s)
+        async with process_tests.saving(merge, records, versions, within_s=within_s):
+            result = await self._activate(actor, activation, fit, within_s=within_s)
+        return {**result, **promotion.view(), "warnings": result["warnings"] + promotion.warnings()}
 
     @handles_action(ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[RollbackArguments]) -> View:
@@ -220,6 +254,8 @@ class VersionActions:
                 self._state(), version.process, required, voters_only=is_volatile
             )
         is_on = settings["triggers"].get(version.process, active.trigger_on if active else False)
+        if active and promoted_versions.is_switched_in_console(self._state(), active):
+            is_on = active.trigger_on
         has_trigger = version.has_trigger or version.listener is not None
         if has_trigger and activation.trigger_on not in (None, is_on):
             resource = Resource(activation.environment, version.process)
@@ -292,6 +328,21 @@ class VersionActions:
                 fit["destinations"],
             ),
         ]
+
+
+def _planned(activation: _Activation, promotion: Promotion) -> JsonObject:
+    version, active = activation.version, activation.active
+    return {
+        "process": version.process,
+        "environment": activation.environment,
+        "version": promotion.built.version if promotion.built else version.id,
+        "replaced": active.version if active else "",
+        "has_trigger": version.has_trigger or version.listener is not None,
+        "trigger_on": active is not None and active.trigger_on,
+        "index": 0,
+        "warnings": promotion.warnings(),
+        **promotion.view(),
+    }
 
 
 def _check_expected_version(activation: _Activation, fields: ActivationArguments) -> None:

@@ -1,9 +1,9 @@
 """Compare an environment's stored settings, one named setting at a time."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from typing import Any, Final
 
-from molecule.model.encoding import lossless_json
+from molecule.definition.resources import settings_tree
 
 _ABSENT: Final = object()
 
@@ -24,28 +24,8 @@ def between(current: bytes, wanted: bytes, omitted: Collection[str]) -> list[dic
 
 def flatten(settings: bytes, omitted: Collection[str]) -> dict[str, Any]:
     """Return stored settings by dotted name, without the triggers of the `omitted` processes."""
-    if not settings:
-        return {}
-    parsed = lossless_json.loads_stored(settings)
-    flat = _flatten_site_fields(parsed, omitted)
-    for site, overrides in parsed.get("sites", {}).items():
-        own = _flatten_site_fields(overrides, ())
-        flat |= {f"sites.{site}.{name}": value for name, value in own.items()}
-    for route, route_settings in parsed.get("routes", {}).items():
-        flat |= {
-            f"routes.{route}.{name}": value for name, value in route_settings["written"].items()
-        }
-    flat |= {f"key_tables.{name}": True for name in parsed.get("key_tables", ())}
-    flat |= {"draft_writes": True} if parsed.get("draft_writes") else {}
-    recorded = parsed.get("record_documents", {})
-    return flat | {f"record_documents.{name}": is_on for name, is_on in recorded.items()}
-
-
-def _flatten_site_fields(parsed: Mapping[str, Any], omitted: Collection[str]) -> dict[str, Any]:
-    flat = {f"values.{name}": value for name, value in parsed.get("values", {}).items()}
-    for connection, fields in parsed.get("connections", {}).items():
-        flat |= {f"connections.{connection}.{name}": value for name, value in fields.items()}
-        if not fields:
-            flat[f"connections.{connection}"] = {}
-    switches = parsed.get("triggers", {}).items()
-    return flat | {f"triggers.{name}": is_on for name, is_on in switches if name not in omitted}
+    return {
+        ".".join(path): value
+        for path, value in settings_tree.leaves(settings_tree.of_stored(settings)).items()
+        if path[0] != "triggers" or path[1] not in omitted
+    }

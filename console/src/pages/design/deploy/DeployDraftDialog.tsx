@@ -1,12 +1,12 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { useRef, useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { ApiError, request } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { DeployDialog } from "@/pages/environments/DeployDialog";
-import { shortVersion } from "@/pages/environments/stages";
 import { Button, Checkbox, Dialog, Loaded, Notice } from "@/ui";
 import { formatList } from "@/ui/format";
+import { baseAfterDeploying } from "../draft/bases";
 import type { Workspace } from "../draft/workspace";
 import { FilesWarning } from "../FilesWarning";
 import { Findings } from "../Findings";
@@ -15,6 +15,7 @@ import type { SampleData } from "../sampleData";
 import { DeployedDialog } from "./DeployedDialog";
 import { FirstPlan } from "./FirstPlan";
 import { Plan } from "./Plan";
+import { reportOf, useMerge } from "./useMerge";
 import { useSourceCheck } from "./useSourceCheck";
 import { sharedChanges } from "./warnings";
 
@@ -22,6 +23,8 @@ interface Props {
   workspace: Workspace;
   isFromFiles: boolean;
   onOpenConnections: () => void;
+  /** Called after deploying has added the changes of others to the draft. */
+  onMerged: () => void;
   /** Return to the draft, with this sample data. */
   onUseData: (data: SampleData) => void;
   onClose: () => void;
@@ -60,14 +63,23 @@ export function DeployDraftDialog(props: Props) {
 /** Review the plan, and deploy only if the active version is still the one that it compared with. */
 function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
   const { workspace, isFromFiles, onOpenConnections, onFirstDeployment, onClose } = props;
-  const { environment, process, files, base_version: base, sample_data: data, edit } = workspace;
+  const {
+    environment,
+    process,
+    files,
+    base_version,
+    base_files,
+    sample_data: data,
+    edit,
+  } = workspace;
   const [triggerOn, setTriggerOn] = useState<boolean>();
-  const [replaced, setReplaced] = useState<string>();
+  const merge = useMerge(environment);
+  const body = { files, base_version, base_files, ...merge.body };
   const [changesOthers, setChangesOthers] = useState(false);
   const query = { environment, process, trigger_on: triggerOn };
   const planning = useQuery({
-    queryKey: ["deployment plan", query, files],
-    queryFn: ({ signal }) => request("post", "/apply/plan", { query, body: { files }, signal }),
+    queryKey: ["deployment plan", query, body],
+    queryFn: ({ signal }) => request("post", "/apply/plan", { query, body, signal }),
     placeholderData: keepPreviousData,
     refetchOnWindowFocus: false,
     gcTime: 0,
@@ -83,6 +95,16 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
     { ...READ_ONCE, enabled: mayList && !!plan?.left_alone.length && plan.settings.length > 0 },
   );
 
+  const isApproved = !!data.requestedVersion && planned?.active_version === data.requestedVersion;
+  useEffect(() => {
+    if (!isApproved) return;
+    edit(({ sample_data: { requestedVersion, requestedBase, ...sample_data } }) =>
+      requestedVersion
+        ? { base_version: requestedVersion, base_files: requestedBase, sample_data }
+        : {},
+    );
+  }, [isApproved, edit]);
+
   if (!plan || !planned) {
     const findings = findingsOf(planning.error);
     const isAboutConnections = findings.some(({ file }) =>
@@ -97,6 +119,7 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
       <Dialog title={title} size="wide" onClose={onClose}>
         <Findings title="Fix these errors before you deploy" {...{ findings, action }} />
         {!findings.length && <Loaded query={planning}>{() => null}</Loaded>}
+        {merge.show(reportOf(planning.error))}
         <div className="row end">
           <Button onClick={onClose}>Back to the draft</Button>
         </div>
@@ -107,23 +130,32 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
   const { version, active_version: active } = planned;
   const hasTrigger = planned.has_trigger || Boolean(planned.listener);
   if (!active && hasTrigger && triggerOn === undefined) setTriggerOn(true);
-  const isOvertaken = ![base, version, data.requestedVersion, ""].includes(active);
   const uses = (dependencies.data?.items ?? []).flatMap((item) =>
     item.connections.map(({ connection }) => ({ process: item.process, connection })),
   );
   const shared = sharedChanges(plan.settings, uses, process);
   const isUnconfirmed =
     source.isBlocked ||
-    (isOvertaken && replaced !== active) ||
+    Boolean(plan.conflicts?.length) ||
     (shared.processes.length > 0 && !changesOthers);
 
   async function deploy(reason: string) {
+    const paths = plan?.version_paths ?? [];
     if (plan?.needs_approval) {
-      edit(({ sample_data }) => ({ sample_data: { ...sample_data, requestedVersion: version } }));
+      const requestedBase = baseAfterDeploying(workspace, paths);
+      edit(({ sample_data }) => ({
+        sample_data: { ...sample_data, requestedVersion: version, requestedBase },
+      }));
     }
     const expecting = { ...query, instead_of: active || "none" };
-    await request("post", "/apply", { query: expecting, body: { files }, reason });
-    edit(() => ({ base_version: version }));
+    await request("post", "/apply", { query: expecting, body, reason }).catch((error) => {
+      if (error instanceof ApiError && error.problem.code === "conflict") void planning.refetch();
+      throw error;
+    });
+    const merged = { ...files, ...plan?.merged_files };
+    const base = baseAfterDeploying({ files: merged, base_files }, paths);
+    edit(() => ({ base_version: version, files: merged, base_files: base }));
+    if (plan?.kept?.length) props.onMerged();
     if (!active) onFirstDeployment();
     // The plan has already shown the warnings.
     return { warnings: [] };
@@ -139,12 +171,7 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
       run={deploy}
     >
       {!plan.changes && <Notice tone="success">This draft is already deployed.</Notice>}
-      {isOvertaken && (
-        <Notice tone="warning" title="The active version has changed">
-          Version {shortVersion(active)} was deployed after this draft was started. Deploying undoes
-          its changes, as the diff shows.
-        </Notice>
-      )}
+      {merge.show(plan)}
       {isFromFiles && <FilesWarning />}
       {source.notice}
       {active ? (
@@ -171,13 +198,6 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
             onChange={setChangesOthers}
           />
         </Notice>
-      )}
-      {isOvertaken && (
-        <Checkbox
-          label={`Replace version ${shortVersion(active)} anyway`}
-          checked={replaced === active}
-          onChange={(checked) => setReplaced(checked ? active : undefined)}
-        />
       )}
     </DeployDialog>
   );

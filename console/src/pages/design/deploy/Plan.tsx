@@ -88,8 +88,8 @@ export function Plan({ workspace, plan, planned }: Props) {
       )}
       {isAppliedFromFiles && plan.settings.length > 0 && (
         <Notice tone="warning" title={`${plan.environment} is also deployed from files`}>
-          The next <code>molecule apply</code> reports the settings below as drift, and replaces
-          them. To keep them, export the environment after deploying and commit{" "}
+          The next <code>molecule apply</code> keeps the settings below, but stops if its files
+          change them too. To avoid that, export the environment after deploying and commit{" "}
           <code>{environmentPath(plan.environment)}</code>.
         </Notice>
       )}

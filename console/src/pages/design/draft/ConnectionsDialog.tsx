@@ -9,6 +9,8 @@ import { connectorTitle } from "@/pages/connections/status";
 import { Badge, Button, Card, DataTable, Dialog, EmptyState, IconButton } from "@/ui";
 import { Loaded, Notice } from "@/ui";
 import { overlay } from "../files";
+import type { Files } from "../files";
+import { baseAfterEdit } from "./bases";
 import { addressOf, listConnections, withConnection, withoutConnection } from "./connections";
 import type { Connection } from "./connections";
 import type { Workspace } from "./workspace";
@@ -25,7 +27,9 @@ export function ConnectionsDialog({ request, ...props }: Props) {
   const { environment, process, files, edit } = props.workspace;
   const components = useComponents();
   const deployed = useDeployedFiles(environment);
-  const [editing, setEditing] = useState<{ existing?: Connection } | undefined>(request && {});
+  const [editing, setEditing] = useState<
+    { existing?: Connection; deployed?: Files; draft?: Workspace } | undefined
+  >(request && {});
   const existing = editing?.existing;
   const all = overlay(deployed.files, files, environment);
   const connections = listConnections(all, environment).sort(
@@ -46,9 +50,15 @@ export function ConnectionsDialog({ request, ...props }: Props) {
   const stopEditing = request ? props.onClose : () => setEditing(undefined);
 
   function save(connection: Connection) {
-    edit(({ files }) => ({
-      files: withConnection(files, environment, connection, all[connection.path]),
-    }));
+    edit((current) => {
+      // The form shows the values from when it was opened, so those are its base.
+      const draft = editing?.draft ?? current;
+      const files = withConnection(draft.files, environment, connection, all[connection.path]);
+      return {
+        files,
+        base_files: baseAfterEdit(draft, files, editing?.deployed ?? {}, environment),
+      };
+    });
     request?.onCreated(connection.name);
     stopEditing();
   }
@@ -127,7 +137,13 @@ export function ConnectionsDialog({ request, ...props }: Props) {
                             small
                             need={need}
                             aria-label={`Edit ${row.name}`}
-                            onClick={() => setEditing({ existing: row })}
+                            onClick={() =>
+                              setEditing({
+                                existing: row,
+                                deployed: deployed.files,
+                                draft: props.workspace,
+                              })
+                            }
                           >
                             Edit
                           </Button>

@@ -17,6 +17,7 @@ import { DiscardButton, DownloadButton } from "./fileActions";
 import { ImportApiDialog } from "./ImportApiDialog";
 import { SaveProblem, SaveStatus } from "./saving";
 import { useAutosave } from "./useAutosave";
+import { useTrackedEdit } from "./useTrackedEdit";
 import { ValuesButton } from "./ValuesButton";
 import type { Draft } from "./useAutosave";
 
@@ -49,7 +50,8 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const [resets, setResets] = useState(0);
   const [dialog, setDialog] = useState<"connections" | "import" | "deploy">();
   const [request, setRequest] = useState<NewConnectionRequest>();
-  const workspace = { ...state.content, environment: draft.environment, edit: autosave.edit };
+  const edit = useTrackedEdit(autosave, state.content, draft.environment);
+  const workspace = { ...state.content, environment: draft.environment, edit };
   const { environment, process, files } = workspace;
   const active = useAll("/processes", { query: { process } }).data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
@@ -132,6 +134,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
         <DeployDraftDialog
           {...{ workspace, isFromFiles }}
           onOpenConnections={openConnections}
+          onMerged={() => setResets(resets + 1)}
           onUseData={(data) => {
             autosave.edit(({ sample_data }) => ({ sample_data: { ...sample_data, ...data } }));
             setResets(resets + 1);

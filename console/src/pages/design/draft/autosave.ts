@@ -13,6 +13,8 @@ export interface Content {
   process: string;
   base_version: string;
   files: Files;
+  /** What the files were copied from, where that is not `base_version`. */
+  base_files?: Files;
   sample_data: SampleData;
 }
 

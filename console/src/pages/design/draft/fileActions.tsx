@@ -9,7 +9,7 @@ import { overlay } from "../files";
 import type { Autosave } from "./autosave";
 import type { Workspace } from "./workspace";
 
-/** `apply` replaces all of an environment's settings, so the zip holds the whole environment. */
+/** `apply` reads a complete repository, so the zip holds the whole environment. */
 export function DownloadButton({ workspace }: { workspace: Workspace }) {
   const { environment, process, files } = workspace;
   const deployed = useDeployedFiles(environment);
@@ -61,7 +61,7 @@ export function DiscardButton(props: { id: string; workspace: Workspace; autosav
     >
       <p>
         The draft, its test cases and its sample data are deleted for all users. Deployed versions
-        do not change.
+        and their tests do not change.
       </p>
     </ActionButton>
   );

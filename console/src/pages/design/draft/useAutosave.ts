@@ -13,7 +13,10 @@ const SAVE_TIMEOUT_MS = 20_000;
 
 export function revisionOf({ revision, process, base_version, files, ...draft }: Draft): Revision {
   const sample_data = readSampleData(draft.sample_data);
-  return { revision, content: { process, base_version, files, sample_data } };
+  return {
+    revision,
+    content: { process, base_version, files, base_files: draft.base_files, sample_data },
+  };
 }
 
 /** Return the fields of a request that stores content. */

@@ -109,7 +109,7 @@ export function TriggerSwitch({ deployment, files }: Props & { files: Record<str
         >
           <p>
             The trigger {isOn ? "stops" : "starts"} creating executions in {environment}. The next{" "}
-            <code>molecule apply</code> of this process sets it as the environment file says.
+            <code>molecule apply</code> leaves it that way.
           </p>
         </DeployDialog>
       )}

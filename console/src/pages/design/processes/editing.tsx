@@ -123,17 +123,18 @@ export function TestFromDialog({ execution, deployment, onClose, ...scope }: Tes
       );
     }
     let id = chosen;
-    if (id) {
-      const path = { draft: id };
-      const draft = await request("get", "/drafts/{draft}", { path, query: { fresh: true } });
-      const files = withCase(draft.files, scope.process, built.case);
-      await request("put", "/drafts/{draft}", { path, body: { revision: draft.revision, files } });
-    } else {
+    if (!id) {
       const draft = await draftOf(scope, deployment?.version ?? built.version);
-      const files = { ...draft.files, [built.file]: built.text };
-      const body = { ...draft, files, sample_data: sampleDataOfCase(built.case) };
+      const body = { ...draft, sample_data: sampleDataOfCase(built.case) };
       ({ id } = await request("post", "/drafts", { body }));
     }
+    // Even a new draft may have tests, because it gets those of the deployed process.
+    const path = { draft: id };
+    const draft = await request("get", "/drafts/{draft}", { path, query: { fresh: true } });
+    const files = findFile(draft.files, "tests", scope.process)
+      ? withCase(draft.files, scope.process, built.case)
+      : { ...draft.files, [built.file]: built.text };
+    await request("put", "/drafts/{draft}", { path, body: { revision: draft.revision, files } });
     toast(describeCase(built));
     navigate(`/drafts/${id}?panel=tests`, { replace: true });
   });

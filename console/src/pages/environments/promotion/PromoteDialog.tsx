@@ -2,6 +2,7 @@ import { useState } from "react";
 import { request } from "@/api/client";
 import { describeMissing } from "@/api/permissions";
 import { useCan } from "@/app/session";
+import { usePromotionPlan } from "@/pages/design/deploy/usePromotionPlan";
 import { Checkbox, Dialog, Notice, Select } from "@/ui";
 import { useVersions } from "@/ui/Version";
 import { VersionDiff } from "../CompareDialog";
@@ -33,6 +34,7 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
   const targets = candidates.filter((name) => can(need(name)));
   const [target, setTarget] = useState(targets[0]);
   const [switches, setSwitches] = useState(new Map<string, boolean>());
+  const plan = usePromotionPlan(source, target, target && activeIn(target)?.version);
   const title = `Promote ${process} from ${source.environment}`;
   if (!target) {
     return (
@@ -53,7 +55,8 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
     <DeployDialog
       title={title}
       label="Promote"
-      rule={rule}
+      rule={plan.hasTests ? rule.filter((each) => each !== "tests") : rule}
+      isBlocked={plan.isBlocked}
       onClose={onClose}
       run={(reason, files) =>
         request("post", "/processes/{process}/promote", {
@@ -66,8 +69,11 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
             trigger_on: asksTrigger ? switchesOn : undefined,
             reason,
             files,
+            ...plan.body,
           },
-        }).catch((error) => Promise.reject(explainRefusal(error, target)))
+        })
+          .then(plan.withoutShownWarnings)
+          .catch((error) => Promise.reject(explainRefusal(error, target)))
       }
       done={({ has_trigger, trigger_on }) =>
         `Promoted ${process} to ${target}.${has_trigger ? ` Its trigger is ${trigger_on ? "on" : "off"}.` : ""}`
@@ -109,6 +115,7 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
           {describeMissing(switchNeed)}
         </Notice>
       )}
+      {plan.notice}
       <VersionDiff process={process} from={replaced} to={version} />
     </DeployDialog>
   );

@@ -26,14 +26,14 @@ function ExportDialog({ given, onClose }: { given?: string; onClose: () => void 
   const first = byStage(useRead("/environments").data?.items ?? [])[0]?.environment;
   const environment = chosen ?? first ?? "";
   const save = useAction(async (newest: boolean) => {
-    const [{ files }, { toZip }] = await Promise.all([
+    const [{ files, tests }, { toZip }] = await Promise.all([
       request("get", "/environments/{environment}/files", {
         path: { environment },
-        query: { fresh: true, newest },
+        query: { fresh: true, tests: true, newest },
       }),
       import("./archive"),
     ]);
-    download(`${environment}.zip`, toZip(files), "application/zip");
+    download(`${environment}.zip`, toZip({ ...files, ...tests }), "application/zip");
     onClose();
   });
   const problem = save.error instanceof ApiError ? save.error.problem : {};
@@ -41,9 +41,9 @@ function ExportDialog({ given, onClose }: { given?: string; onClose: () => void 
   return (
     <Dialog title={`Export ${given ?? "an environment"}`} onClose={onClose}>
       <p>
-        The zip file holds the active processes, connections, lookup tables and settings, as the
-        folder that <code>molecule apply</code> reads. Commit it to keep changes made in the
-        console. Credential values, drafts and test cases are not included.
+        The zip file holds the active processes, connections, lookup tables, settings and tests, as
+        the folder that <code>molecule apply</code> reads. Commit it to keep changes made in the
+        console. Credential values and drafts are not included.
       </p>
       {!given && (
         <EnvironmentSelect

@@ -2,6 +2,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { FileArchive, FolderOpen } from "lucide-react";
 import { useMemo, useRef, useState } from "react";
 import { ApiError, request } from "@/api/client";
+import { reportOf, useMerge } from "@/pages/design/deploy/useMerge";
 import { Button, Checkbox, Dialog, Loading, Notice, Select } from "@/ui";
 import { plural } from "@/ui/format";
 import { DeployDialog } from "../DeployDialog";
@@ -73,10 +74,12 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
   const [environment, setEnvironment] = useState(names[0]!);
   const [accepted, setAccepted] = useState<string>();
   const files = useMemo(() => filesFor(repository, environment), [repository, environment]);
+  const merge = useMerge(environment);
+  const body = { files, ...merge.body };
   const planning = useQuery({
-    queryKey: ["import plan", environment],
+    queryKey: ["import plan", environment, merge.body],
     queryFn: ({ signal }) =>
-      request("post", "/apply/plan", { query: { environment }, body: { files }, signal }),
+      request("post", "/apply/plan", { query: { environment }, body, signal }),
     refetchOnWindowFocus: false,
     refetchInterval: false,
     gcTime: 0,
@@ -88,14 +91,10 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
   const isAccepted = drift.length > 0 && accepted === shown;
 
   async function apply(reason: string) {
-    if (
-      isAccepted &&
-      JSON.stringify([environment, (await planning.refetch()).data?.drift]) !== shown
-    ) {
+    if (JSON.stringify([environment, (await planning.refetch()).data?.drift]) !== shown) {
       throw new Error("The environment has changed in the meantime. Review the plan again.");
     }
-    const query = { environment, refuse_drift: !isAccepted };
-    await request("post", "/apply", { query, body: { files }, reason });
+    await request("post", "/apply", { query: { environment }, body, reason });
     return { warnings: [] }; // The plan has already shown them.
   }
 
@@ -105,7 +104,12 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
       label="Apply"
       done={`The files are applied to ${environment}.`}
       rule={plan?.needs_approval ? ["approval"] : []}
-      isBlocked={!plan?.changes || planning.isFetching || (drift.length > 0 && !isAccepted)}
+      isBlocked={
+        !plan?.changes ||
+        !!plan.conflicts?.length ||
+        planning.isFetching ||
+        (drift.length > 0 && !isAccepted)
+      }
       run={apply}
       onClose={onClose}
     >
@@ -121,6 +125,7 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
           {planning.error.message}
         </Notice>
       )}
+      {merge.show(plan ?? reportOf(planning.error))}
       {plan && <ImportPlan plan={plan} />}
       {drift.length > 0 && (
         <Checkbox

@@ -29,7 +29,13 @@ function describeTrigger(row: Schema<"PlannedProcess">): string {
 export function ImportPlan({ plan }: { plan: Plan }) {
   const { environment, drift = [], left_alone: leftAlone } = plan;
   if (!plan.changes) {
-    return <Notice tone="success">{environment} already matches these files.</Notice>;
+    return (
+      <Notice tone="success">
+        {plan.kept?.length
+          ? "These files have nothing new."
+          : `${environment} already matches these files.`}
+      </Notice>
+    );
   }
   const problems = [
     ...new Set([...plan.processes.flatMap((each) => each.missing), ...plan.warnings]),

@@ -88,7 +88,7 @@ async def test_apply_of_a_large_package_keeps_it_in_the_documents(node: OneNode)
     assert await node.payloads.read_row(row) == large
 
 
-async def test_apply_warns_when_another_folder_s_process_loses_its_addresses(
+async def test_apply_with_consent_warns_when_another_folder_s_process_loses_its_addresses(
     node: OneNode,
 ) -> None:
     gates = [c.GatePolicy(connection=name) for name in ("inbox", "store")]
@@ -99,8 +99,12 @@ async def test_apply_warns_when_another_folder_s_process_loses_its_addresses(
     ]
     deployer = make_deployer(node)
     result = [
-        (await deployer.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S))["warnings"]
-        for _ in range(3)
+        (await deployer.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S, merge=merge))[
+            "warnings"
+        ]
+        for merge in (
+            deployer.start_merge(ADMIN, ENVIRONMENT, {"remove_needed": True}) for _ in range(3)
+        )
     ]
     assert (result[0], result[2]) == ([], [])
     (warning,) = result[1]
