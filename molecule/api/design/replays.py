@@ -14,14 +14,14 @@ from molecule.api.http.disconnect import cancel_on_disconnect
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
-from molecule.api.schemas.base_models import Body
+from molecule.api.schemas.merges import DraftBaseBody
 from molecule.api.schemas.requests import FileInBase64
 from molecule.model.operations.base import ActionOperation
 from molecule.model.operations.replays import REPLAY, REPLAY_TEST_CASE, ReplayArguments
 from molecule.model.responses.replays import ReplayPage
 
 
-class CandidateBody(Body):
+class CandidateBody(DraftBaseBody):
     """The change: exactly one of `files`, `version`, `from_environment` and `promotion`."""
 
     environment: EnvironmentName | None = Field(

@@ -28,6 +28,16 @@ class EditBody(ChoicesBody):
     )
 
 
+class DraftBaseBody(EditBody):
+    """A change that may have started from a version of one process."""
+
+    base_version: str | None = Field(
+        None,
+        pattern=r"^([0-9a-f]{64})?$",
+        description="The version that is the base of files not in `base_files`.",
+    )
+
+
 class MergeDifference(OpenShape):
     """A setting, row or range of lines, in the request and in the environment. Null is absent."""
 

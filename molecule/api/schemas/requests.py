@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final, Literal, Self
 from pydantic import Field, model_validator
 
 from molecule.api.schemas.base_models import Body
-from molecule.api.schemas.merges import ChoicesBody, EditBody
+from molecule.api.schemas.merges import ChoicesBody, DraftBaseBody
 from molecule.model.naming.locations import DEFAULT_LOCATION
 from molecule.model.settings.connection_gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
 
@@ -562,15 +562,10 @@ class ResolveBody(Body):
         return self
 
 
-class ApplyBody(EditBody):
+class ApplyBody(DraftBaseBody):
     """The files of a process repository, by path relative to its root."""
 
     files: dict[str, str | FileInBase64] = Field(min_length=1)
-    base_version: str | None = Field(
-        None,
-        pattern=r"^([0-9a-f]{64})?$",
-        description="With `process`: the version that is the base of files not in `base_files`.",
-    )
     remove_needed: bool | None = Field(
         None, description="Remove settings even if a process outside the files needs them."
     )

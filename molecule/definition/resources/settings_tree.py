@@ -100,7 +100,7 @@ def to_file(environment: str, tree: Tree) -> bytes:
 
 def leaves(tree: Tree, path: KeyPath = ()) -> dict[KeyPath, Any]:
     """Return each single setting by its path."""
-    flat = {}
+    flat: dict[KeyPath, Any] = {}
     for key, value in tree.items():
         own = (*path, key)
         is_map = is_section(own) or (has_fields(own) and value)

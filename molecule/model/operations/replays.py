@@ -1,13 +1,12 @@
 """Operations that compare a change with the active version on past inputs."""
 
-from typing import TypedDict
-
 from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.deployments import MergeArguments
 from molecule.model.operations.scopes import Scope
 from molecule.model.responses.replays import ReplayPage
 
 
-class ReplayArguments(TypedDict, total=False):
+class ReplayArguments(MergeArguments, total=False):
     """The candidate, unless the request has files, and the executions to replay."""
 
     environment: str

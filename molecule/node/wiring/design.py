@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
 from molecule.node.access.record_store import RecordStore
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design.draft_store import DraftStore
@@ -35,12 +36,15 @@ def build_design_handlers(
     records: RecordStore,
     store: StateStore,
     payloads: PayloadStore,
+    limits: Limits,
 ) -> tuple[object, ...]:
     """Return the owners of the design API's read and action handlers."""
     tasks = WorkerTasks(ask_worker)
     live = LiveTasks(tasks, deployed, state)
     executions = ExecutionQueries(state=state, store=store, page_size_max=1)
-    candidates = Candidates(state, sources, deployed, ChangeSetStore(records, wall_ms), tasks)
+    candidates = Candidates(
+        state, sources, deployed, ChangeSetStore(records, wall_ms), tasks, limits=limits
+    )
     return (
         Replays(candidates, store, tasks, lambda: max(state().time_ms, wall_ms())),
         ComponentQueries(tasks, state),

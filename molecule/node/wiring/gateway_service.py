@@ -209,6 +209,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         *tenants.handlers,
         BindingHandlers(_build_bindings(deps)),
         *build_design_handlers(
+            limits=deps.config.limits,
             state=deps.state,
             ask_worker=deps.ask_worker,
             sources=sources,

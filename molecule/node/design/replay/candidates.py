@@ -2,10 +2,10 @@
 
 import asyncio
 import hashlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Final
+from typing import Final, cast
 
 import orjson
 
@@ -13,12 +13,13 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.config import Limits
 from molecule.definition import package_marks
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.base import USE_CONNECTION
-from molecule.model.operations.deployments import APPLY, GET_VERSION
+from molecule.model.operations.deployments import APPLY, GET_VERSION, MergeArguments
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.promotions import GET_PROMOTION
 from molecule.model.operations.replays import ReplayArguments
@@ -31,6 +32,8 @@ from molecule.node.access import (
 )
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.promotion_records import OPEN
+from molecule.node.actions.deployments.merging import edits, promoted_versions, repositories
+from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall
 from molecule.node.queries.deployed_files import DeployedFiles
@@ -103,9 +106,11 @@ class Candidates:
         deployed: DeployedFiles,
         changes: ChangeSetStore,
         tasks: WorkerTasks,
+        *,
+        limits: Limits,
     ) -> None:
         self._state, self._sources, self._deployed = state, sources, deployed
-        self._changes, self._tasks = changes, tasks
+        self._changes, self._tasks, self._limits = changes, tasks, limits
         self._builds: SizedCache[bytes, Side] = SizedCache(_BUILDS_BYTES_MAX, count_max=8)
 
     async def active(self, environment: str, process: str) -> Side:
@@ -151,8 +156,8 @@ class Candidates:
             return await self._build(call, target.environment)
         if source:
             policy.require(call.actor, GET_VERSION.permission, Resource(source, call.name))
-            prefix = self._active_version(source, call.name).id
-        elif promotion:
+            return await self._promoted(call, source, target.environment)
+        if promotion:
             policy.require(call.actor, GET_PROMOTION.permission, target)
             prefix, settings = self._requested(promotion, target, baseline)
         version = find_version(self._state(), ProcessName(call.name), prefix)
@@ -170,16 +175,62 @@ class Candidates:
         settings = self._changes.settings(change) if content.changes_settings else baseline.settings
         return version, settings
 
+    def _start_merge(self, call: ActionCall[ReplayArguments], environment: str) -> DeploymentMerge:
+        """Merge as a deployment would, so that the candidate is what would become active."""
+        names = MergeArguments.__optional_keys__
+        options = cast("MergeArguments", {k: v for k, v in call.arguments.items() if k in names})
+        return DeploymentMerge(
+            self._state, self._sources, self._ask, self._limits, call.actor, environment, options
+        )
+
+    async def _ask(self, request: w.BuildPackage) -> w.WorkerReply:
+        return await self._tasks.ask(w.WorkerRequest(build=request))
+
+    async def _promoted(
+        self, call: ActionCall[ReplayArguments], source: str, environment: str
+    ) -> Side:
+        version, merge = (
+            self._active_version(source, call.name),
+            self._start_merge(call, environment),
+        )
+        deployment = self._state().deployments[source, version.process]
+        key = hashlib.sha256(merge.fingerprint() + f"{source}/{version.id}".encode()).digest()
+        if (side := self._builds.get(key)) is None:
+            package = await self._sources.package(version)
+            built = await promoted_versions.merge_version(merge, deployment, package)
+            side = Side(
+                built.package if built else package, await self._sources.settings(environment)
+            )
+            self._builds.put(key, side, len(side.package) + len(side.settings))
+        return side
+
     async def _build(self, call: ActionCall[ReplayArguments], environment: str) -> Side:
-        request = w.BuildPackage(environment=environment, files=call.files)
-        if not call.arguments.get("repository"):
-            deployed = await self._deployed.under(call.actor, environment, call.files)
-            request.deployed.CopyFrom(deployed)
-        content = request.SerializeToString(deterministic=True)
-        key = hashlib.sha256(content).digest() + call.name.encode()
+        merge, is_repository = (
+            self._start_merge(call, environment),
+            call.arguments.get("repository"),
+        )
+
+        async def request_for(files: Mapping[str, bytes]) -> w.BuildPackage:
+            request = w.BuildPackage(environment=environment, files=files)
+            if not is_repository:
+                request.deployed.CopyFrom(
+                    await self._deployed.under(call.actor, environment, files)
+                )
+            return request
+
+        async def build(files: Mapping[str, bytes]) -> w.WorkerReply:
+            return await self._ask(await request_for(files))
+
+        content = (await request_for(call.files)).SerializeToString(deterministic=True)
+        key = hashlib.sha256(merge.fingerprint() + content).digest() + call.name.encode()
         if (side := self._builds.get(key)) is not None:
             return side
-        reply = await self._tasks.ask(w.WorkerRequest(build=request))
+        if is_repository:
+            reply = await repositories.build(
+                merge, call.files, build, settings_only=False, prune=False
+            )
+        else:
+            reply = await build(await edits.rebase(merge, self._deployed, call.files, call.name))
         built = next((each for each in reply.versions if each.process == call.name), None)
         if built is None:
             raise InvalidInput(f"the files have no process {call.name}", field="files")

@@ -25,6 +25,7 @@ class DesignApi:
             records=site.records,
             store=node.store,
             payloads=node.payloads,
+            limits=node.limits,
         )
         owners += site.tenants.handlers
         gateway.service._queries.handlers |= find_handlers(ReadOperation, (*owners, site.sources))

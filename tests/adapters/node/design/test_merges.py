@@ -11,6 +11,8 @@ from molecule.node.access.promotion_rules import RULES, PromotionRule
 from tests.adapters.node.deployment_site import DESK, DEV, GREET, ORDERS
 from tests.adapters.node.design.test_drift import MOVED, ORDERS_FILE, REPOSITORY, TABLE
 from tests.adapters.node.one_node import WITHIN_S
+from tests.fakes.replaying_node import ReplayingNode
+from tests.fakes.working_node import working_node
 
 SETTINGS, NAMES = "environments/dev.yaml", "tables/names.csv"
 ONLY_GREET = {"processes/greet.yaml": GREET, SETTINGS: "environment: dev\n"}
@@ -104,6 +106,28 @@ async def test_simultaneous_edits_all_arrive_and_their_base_is_retained(api):
     await asyncio.gather(*(apply(api, {NAMES: TABLE + r}, base_files={NAMES: TABLE}) for r in rows))
     assert sorted((await export(api))[NAMES].splitlines(keepends=True)[2:]) == rows
     assert ("greet", applied) in version_bases.needed_versions(api.node.state)
+
+
+@pytest.fixture
+async def replaying_api(tmp_path):
+    async with working_node(tmp_path) as working:
+        yield ReplayingNode(working).api
+
+
+async def test_a_replay_runs_the_merged_version(replaying_api):
+    api = replaying_api
+    files = REPOSITORY | {"environments/prod.yaml": DEV.replace("dev", "prod")}
+    await apply(api, files, to="prod")
+    await apply(api, {NAMES: TABLE + "b,Ben\n"}, to="prod", base_files={NAMES: TABLE})
+    mine = files | {NAMES: TABLE + "c,Cy\n"}
+    await apply(api, mine)
+    changes = (TO_PROD, {"files": mine, "repository": True}, {"files": mine, "base_files": files})
+    pages = [
+        await api("POST processes/greet/replay", {"environment": "prod", **c}) for c in changes
+    ]
+    promoted = await api("POST processes/greet/promote", TO_PROD)
+    assert {page["candidate"]["version"] for page in pages} == {promoted["version"]}
+    assert (await export(api, "prod"))[NAMES] == TABLE + "c,Cy\nb,Ben\n"
 
 
 async def test_a_new_draft_has_the_tests_and_may_delete_them(api):

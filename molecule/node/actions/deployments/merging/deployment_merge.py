@@ -6,6 +6,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+import orjson
+
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
@@ -64,6 +66,10 @@ class DeploymentMerge:
         deployed = self.state().deployed_in(self.environment)
         active = {str(each.process): (str(each.version), each.trigger_on) for each in deployed}
         return settings_digest(self.state(), self.environment), active
+
+    def fingerprint(self) -> bytes:
+        """Return what the result depends on besides the author's files, to key a cache."""
+        return orjson.dumps([self.actor.subject, self.options, self._settings, self._active])
 
     @property
     def has_base(self) -> bool:

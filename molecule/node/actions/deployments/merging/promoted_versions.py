@@ -43,7 +43,7 @@ async def prepare(merge: DeploymentMerge, source: Deployment, checker: VersionCh
     """Merge the source's version and tests with the target's, and run the tests on the result."""
     process = source.process
     package = await merge.package(process, source.version)
-    built = await _merge_version(merge, source, package)
+    built = await merge_version(merge, source, package)
     delivered = saved_tests.read(merge.state(), source.environment, process).files
     may_read = policy.allows(merge.actor, READ_PAYLOADS, Resource(source.environment, process))
     may_read_target = merge.allows(READ_PAYLOADS, process)
@@ -60,9 +60,10 @@ async def prepare(merge: DeploymentMerge, source: Deployment, checker: VersionCh
     return Promotion(merge, source, built, tests, failures)
 
 
-async def _merge_version(
+async def merge_version(
     merge: DeploymentMerge, source: Deployment, package: bytes
 ) -> w.BuiltVersion | None:
+    """Build the source's package with the target's changes, or return None if there are none."""
     process = source.process
     if (target := merge.active(process)) is None:
         return None
