@@ -372,6 +372,11 @@ class NodeConfig(Settings):
         return self
 
     @property
+    def link_url(self) -> str:
+        """The URL with which the links in notifications start."""
+        return self.public_url.rstrip("/") or f"https://{self.http}"
+
+    @property
     def voters(self) -> tuple[str, ...]:
         """The sorted IDs of all voters, or only this node's ID if no peers are configured."""
         return tuple(sorted(peer.id for peer in self.peers)) or (self.id,)

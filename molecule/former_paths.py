@@ -10,6 +10,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED: dict[str, str] = {
+    "connectors.sql.cursor_values": "connectors.support.cursor_values",
     "component.formats": "formats",
     "component.formats.streaming.flat_xml": "formats.xml.flat_xml",
     "component.codecs": "formats.codecs",

@@ -60,6 +60,10 @@ class ListenerSettings:
     """`raw` or `both` if the process gets the bytes of the body; empty if it is only parsed."""
     via_hub: bool = False
     """True if callers may also reach this site's listener through the hub."""
+    cors: tuple[str, ...] = ()
+    """The origins whose pages may call the listener, or `*`."""
+    slash_parameters: tuple[str, ...] = ()
+    """The path parameters that may contain a slash."""
 
 
 @dataclass(frozen=True, slots=True)

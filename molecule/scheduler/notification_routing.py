@@ -18,13 +18,17 @@ from molecule.model.alerting.alert_catalog import FALL_BACK_TO_CLUSTER_ROUTES
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.naming import approval_ids
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 
 NOTIFICATIONS_PER_MESSAGE_MAX: Final = 500
 _KEY_LENGTH: Final = 32
 _NO_LIMITS: Final[Mapping[str, int]] = {}
 
+_BLOCKING_ALERTS: Final = frozenset({"TriggerFailing", "BreakerOpen"})
+"""The alerts that a route with `failures` receives, because work stops although nothing fails."""
+
+UsesConnection = Callable[[Route, str], bool]
 Acknowledged = Callable[[Notification], bool]
 """Returns True if an operator acknowledged the notification, which stops repeats and escalation."""
 
@@ -69,6 +73,7 @@ def plan(
     acknowledged: Acknowledged = lambda _: False,
     resting: Collection[tuple[str, str]] = (),
     most: Mapping[str, int] = _NO_LIMITS,
+    uses: UsesConnection = lambda _route, _connection: False,
 ) -> DeliveryPlan:
     """Return the messages to send now, and the notifications that need no more delivery.
 
@@ -79,7 +84,7 @@ def plan(
     planned = DeliveryPlan()
     due: dict[str, list[_Due]] = {}
     stored_by_route: dict[str, list[PendingNotification]] = {}
-    matcher = _RouteMatcher(routes)
+    matcher = _RouteMatcher(routes, uses)
     quiet = {route.key for route in routes if route.quiet and route.quiet.covers(now_ms)}
     for stored in kept:
         is_acknowledged = acknowledged(stored.notice)
@@ -112,6 +117,19 @@ def plan(
             route, [stored.kept for stored in waiting], stored_by_route[route.key], planned, most
         )
     return planned
+
+
+def uses_connection(state: ClusterState, route: Route, connection: str) -> bool:
+    """Return whether one of a route's `processes` uses a connection."""
+    deployments = (
+        state.deployments.get((route.environment, ProcessName(name))) for name in route.processes
+    )
+    return any(
+        gate.connection == connection
+        for each in deployments
+        if each is not None and not each.is_deleted
+        for gate in state.versions[each.process, each.version].gates
+    )
 
 
 def obsolete_notifications(state: ClusterState) -> list[str]:
@@ -166,7 +184,8 @@ class _RouteMatcher:
     environment, severity and process.
     """
 
-    def __init__(self, routes: Sequence[Route]) -> None:
+    def __init__(self, routes: Sequence[Route], uses: UsesConnection) -> None:
+        self._uses = uses
         self._routes = {route.key: route for route in routes}
         self._cache: dict[tuple[object, ...], list[str]] = {}
 
@@ -187,12 +206,24 @@ class _RouteMatcher:
             if falls_back and not matching:
                 matching = self._matching(replace(stored, notice=replace(notice, environment="")))
             self._cache[cache_key] = matching
+        if notice.kind == "alert" and notice.name in _BLOCKING_ALERTS:
+            matching = [
+                *matching,
+                *(key for key, route in self._routes.items() if self._blocks(notice, route)),
+            ]
         route_keys = dict.fromkeys((*matching, *stored.deliveries))
         if not known and stored.is_ongoing and notice.state == "firing":
             for route in map(self._routes.__getitem__, matching):
                 if route.escalate_to and stored.since_ms + route.escalate_after_ms <= now_ms:
                     route_keys[f"{route.environment}/{route.escalate_to}"] = None
         return [self._routes[key] for key in route_keys if key in self._routes]
+
+    def _blocks(self, alert: Notification, route: Route) -> bool:
+        """Return whether an alert concerns a process whose failures the route receives."""
+        if not route.failures or route.environment != alert.environment:
+            return False
+        is_listed = not route.processes or alert.labels.get("process") in route.processes
+        return is_listed or self._uses(route, alert.labels.get("connection", ""))
 
     def _matching(self, stored: PendingNotification) -> list[str]:
         return [key for key, route in self._routes.items() if _route_matches(route, stored)]

@@ -28,6 +28,7 @@ _SHOP = (
 )
 _TABLE = """CREATE TABLE customers (
     id integer PRIMARY KEY, name text NOT NULL, email text, status text, balance numeric)"""
+_CONTACTS = "CREATE TABLE contacts (id integer PRIMARY KEY, name text, updated_at timestamptz)"
 _PRICES = "CREATE TABLE prices (sku text PRIMARY KEY, name text NOT NULL, price numeric(6,2))"
 
 
@@ -43,6 +44,7 @@ class Systems:
             web.get("/api/", self._greet),
             web.get("/control/orders", self._received_orders),
             web.get("/control/customers", self._customers),
+            web.get("/control/contacts", self._contacts),
             web.post("/control/shop", self._fill_shop),
             web.get("/control/sheets", self._sheets),
             web.post("/control/sheets/{name}", self._save_sheet),
@@ -76,6 +78,10 @@ class Systems:
         (rows,) = await self._database.run(query)
         return web.json_response(rows)
 
+    async def _contacts(self, _request):
+        (rows,) = await self._database.run("SELECT id, name FROM contacts ORDER BY id")
+        return web.json_response([f"{id_} {name}" for id_, name in rows])
+
     async def _fill_shop(self, _request):
         await self._database.run(*_SHOP)
         return web.Response()
@@ -103,7 +109,7 @@ async def run(root):
         folder.mkdir()
         database = await stack.enter_async_context(postgresql_server.running())
         await database.run(_TABLE)
-        await database.run(_PRICES)
+        await database.run(_PRICES, _CONTACTS)
         started = await showcase.start(stack, root / "cluster", nodes=1, timing_profile="relaxed")
         application = web.Application()
         application.add_routes(Systems(database, folder).routes())

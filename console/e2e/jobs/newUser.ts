@@ -65,7 +65,7 @@ interface Fixtures {
   /** A user who has opened that link and sees the overview. */
   user: NewUser;
   /** Read what arrived in the mock API, the database or the Excel files. */
-  arrived: (what: "orders" | "customers" | "prices" | "sheets") => Promise<unknown>;
+  arrived: (what: "orders" | "customers" | "contacts" | "prices" | "sheets") => Promise<unknown>;
 }
 
 export const test = base.extend<Fixtures>({

@@ -70,7 +70,7 @@ export const TEMPLATES: readonly Template[] = [
     id: "api-to-database",
     title: "Paged API to database",
     icon: CloudDownload,
-    summary: "Copy all pages of a list into a table every hour.",
+    summary: "Copy a list, or only its changes, into a table every hour.",
   },
   {
     id: "database-to-api",

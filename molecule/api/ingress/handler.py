@@ -23,10 +23,15 @@ from molecule.api.http.api_context import (
     with_definite_errors,
 )
 from molecule.api.http.node_client import Caller, build_act_request
-from molecule.api.http.problem_details import Problem
+from molecule.api.http.problem_details import (
+    MethodNotAllowed,
+    Problem,
+    handle_unexpected_error,
+    problem_from_error,
+)
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
-from molecule.api.ingress import capture, client_certificate, origin_isolation, request_parser
+from molecule.api.ingress import capture, client_certificate, cors, origin_isolation, request_parser
 from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable, SiteRouteTables
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
@@ -99,9 +104,34 @@ class ListenerEndpoints:
     async def _serve(
         self, request: RawRequest, route_table: RouteTable | SiteRouteTables, prefix: str
     ) -> Response:
-        api, method = self._api, request.scope["method"]
         parts = request_parser.path_segments(request, prefix)
-        route, parameters = await route_table.find(method, parts)
+        if method := cors.preflight_method(request):
+            with contextlib.suppress(MethodNotAllowed):
+                route, _ = await route_table.find(method, parts, revalidate=True)
+                if route.cors:
+                    return cors.preflight_response(request, method, route.cors)
+        route, parameters = await route_table.find(request.scope["method"], parts)
+        serving = self._serve_route(request, route_table, parts, route, parameters)
+        if not route.cors:
+            return await serving
+        try:
+            response = await serving
+        except MoleculeError as error:
+            response = problem_from_error(error).response(request=request.id)
+        except Exception as error:  # noqa: BLE001  # logged, and reported as an internal error
+            response = await handle_unexpected_error(Request(request.scope), error)
+        cors.add_headers(response, request, route.cors)
+        return response
+
+    async def _serve_route(
+        self,
+        request: RawRequest,
+        route_table: RouteTable | SiteRouteTables,
+        parts: list[str],
+        route: ListenerRoute,
+        parameters: dict[str, str],
+    ) -> Response:
+        api, method = self._api, request.scope["method"]
         try:
             self._rate_limiter.check(route, request.host, now_s=api.retry_timing.now_s())
             # With `auth: hmac`, the body (up to `max_body`) must be read before the caller can be
@@ -130,6 +160,7 @@ class ListenerEndpoints:
 async def _handle_request(
     request: RawRequest, api: ApiContext, route: ListenerRoute, parameters: dict[str, str]
 ) -> Response:
+    request_parser.check_slashes(parameters, route.slash_parameters)
     limits, caller = api.limits, request.caller(site=route.site)
     if route.auth == "mtls":
         certificate = request.scope.get(client_certificate.SCOPE_KEY)

@@ -65,12 +65,24 @@ def path_segments(request: RawRequest, prefix: str) -> list[str]:
             text = unquote_to_bytes(part).decode()
         except UnicodeDecodeError:
             raise InvalidInput("the path is not valid UTF-8") from None
-        if text in {".", ".."} or "/" in text or "\\" in text or not text.isprintable():
+        is_traversal = text in {".", ".."} or ("/" in text and {"", ".", ".."} & {*text.split("/")})
+        if is_traversal or "\\" in text or not text.isprintable():
             raise InvalidInput(
-                "a path segment must not be . or .. or contain /, \\ or unprintable characters"
+                "a path segment must not be . or .. or contain \\ or unprintable characters, and "
+                "an encoded slash must be between two names"
             )
         segments.append(text)
     return segments
+
+
+def check_slashes(parameters: Mapping[str, str], allowed: Sequence[str]) -> None:
+    """Raise `InvalidInput` if a path parameter has a slash that its listener does not expect."""
+    for name, value in parameters.items():
+        if "/" in value and name not in allowed:
+            raise InvalidInput(
+                f"the path parameter {name} must not contain a slash; to accept one, set "
+                "`slashes: allow` on the listener"
+            )
 
 
 def parse_content_type(request: RawRequest, *, body_mode: str = "") -> ContentType:

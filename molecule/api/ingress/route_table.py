@@ -44,6 +44,8 @@ class ListenerRoute:
     rate_limit: int = 0
     rate_each: int = 0
     body: str = ""
+    cors: Sequence[str] = field(default=(), hash=False)
+    slash_parameters: Sequence[str] = field(default=(), hash=False)
     has_sign_in: bool = True
     """Whether users can sign in to the cluster, so that a visitor may have a session."""
     site: str = ""

@@ -31,6 +31,8 @@ class RouteShape(OpenShape):
     by: str
     connection: str
     alerts: list[str]
+    failures: bool = False
+    processes: tuple[str, ...] = ()
     quiet: dict[str, Any] | None
     last_told_at_ms: int
 

@@ -26,7 +26,7 @@ from molecule.cluster.rules.executions import (
     held_resources,
     straggler_key_locks,
 )
-from molecule.cluster.rules.reporting import balance_postings
+from molecule.cluster.rules.reporting import balance_postings, failure_notifications
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
@@ -239,6 +239,7 @@ def park(
         state.deadlines.remove(execution.deadline_at_ms, execution.id)
     _enter_state(state, execution, target, changes, {"reason": reason, **facts})
     changes.add_event(state, execution, target.value.lower(), {"reason": reason, **facts})
+    failure_notifications.notify_outcome(state, execution, changes, facts)
     if not run_queues.is_queued_for_key(state, execution):
         in_doubt_until_ms = in_flight_until_ms(state, execution)
         straggler_key_locks.register_parked(
@@ -308,6 +309,7 @@ def end(
     displayed = {**outcome, "error": display_error} if display_error else outcome
     _record_end(state, execution, changes, displayed=displayed)
     completion_events.publish_completion(state, execution, changes, outcome=outcome)
+    failure_notifications.notify_outcome(state, execution, changes, outcome)
     _remove_finished(state, execution, changes, result=result)
     has_result = bool(result.size_bytes)
     for caller in waiting_dispatchers.signal_completion(

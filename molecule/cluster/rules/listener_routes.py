@@ -46,6 +46,8 @@ def decode(message: wire.Listener) -> Listener:
         rate_each=message.rate_each,
         body=message.body,
         via_hub=message.via_hub,
+        cors=tuple(message.cors),
+        slash_parameters=tuple(message.slash_parameters),
     )
 
 
@@ -66,6 +68,8 @@ def encode(listener: Listener | None) -> wire.Listener | None:
         rate_each=listener.rate_each,
         body=listener.body,
         via_hub=listener.via_hub,
+        cors=listener.cors,
+        slash_parameters=listener.slash_parameters,
     )
 
 
@@ -127,6 +131,8 @@ def gateway_views(state: ClusterState, *, via_hub_only: bool = False) -> list[di
             "rate_limit": listener.rate_limit,
             "rate_each": listener.rate_each,
             "body": listener.body,
+            "cors": list(listener.cors),
+            "slash_parameters": list(listener.slash_parameters),
         }
         for deployment, listener in active(state)
         if state.runs_here(deployment.environment) and (listener.via_hub or not via_hub_only)

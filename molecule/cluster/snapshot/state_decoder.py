@@ -233,6 +233,7 @@ def _load_environment(state: ClusterState, key: str, value: bytes) -> None:
         digest=row.digest,
         settings=row_codec.decode_summary(row.settings),
         drivers=row_codec.decode_labels(row.drivers),
+        failure_routes=row_codec.decode_labels(row.failure_routes),
         put_at_ms=row.put_at_ms,
         actor=row.actor,
     )

@@ -256,6 +256,7 @@ def _encode_environment(state: ClusterState, key: str) -> bytes | None:
         put_at_ms=environment.put_at_ms,
         actor=environment.actor,
         drivers=row_codec.encode_labels(environment.drivers),
+        failure_routes=row_codec.encode_labels(environment.failure_routes),
     ).SerializeToString(deterministic=True)
 
 

@@ -236,6 +236,8 @@ class Environment:
     actor: str
     drivers: Labels = field(default_factory=dict)
     """The extra that each database connection needs, which depends on its address."""
+    failure_routes: Labels = field(default_factory=dict)
+    """The processes whose failures each route receives, separated by spaces; empty means all."""
 
 
 @dataclass(frozen=True, slots=True)

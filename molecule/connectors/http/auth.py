@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from molecule.component.hmac_signatures import METHOD, PATH, Signature
 from molecule.component.listener_protocols import RawRequest
+from molecule.connectors.http import cookie_sessions
 from molecule.connectors.http.oauth2.settings import GRANTS, is_oauth2
 from molecule.connectors.support import tls
 from molecule.model.errors import InvalidConfig
@@ -31,11 +32,15 @@ _FIELDS: Final = {
 
 
 def read_auth(auth: Any, *, has_credential: bool) -> dict[str, str] | None:
-    """Validate `auth` settings other than OAuth2 and return them. Raises `InvalidConfig`."""
+    """Return valid `auth` settings, or None for OAuth2 and sessions. Raises `InvalidConfig`."""
     if auth is None or is_oauth2(auth):
         return None
+    if cookie_sessions.is_session(auth):
+        _require_credential(has_credential=has_credential)
+        return None
     if not isinstance(auth, dict) or auth.get("type") not in _FIELDS:
-        raise InvalidConfig(f"auth.type: must be one of {', '.join((*_FIELDS, *GRANTS))}")
+        types = ", ".join((*_FIELDS, *GRANTS, cookie_sessions.TYPE))
+        raise InvalidConfig(f"auth.type: must be one of {types}")
     kind = auth["type"]
     if kind == "hmac" and "written" in auth:
         if "encoding" in auth:
@@ -49,11 +54,15 @@ def read_auth(auth: Any, *, has_credential: bool) -> dict[str, str] | None:
         raise InvalidConfig("auth.user is missing")
     if kind == "hmac":
         read_signature(auth)
+    _require_credential(has_credential=has_credential)
+    return {str(name): str(value) for name, value in auth.items()}
+
+
+def _require_credential(*, has_credential: bool) -> None:
     if not has_credential:
         raise InvalidConfig(
             "auth: requires a credential; set it on the connection in the environment"
         )
-    return {str(name): str(value) for name, value in auth.items()}
 
 
 def read_signature(auth: Mapping[str, str]) -> Signature:

@@ -6,6 +6,7 @@ was not sent.
 """
 
 import asyncio
+import contextlib
 import functools
 import ssl
 import time
@@ -28,6 +29,7 @@ from molecule.connectors.http.auth import (
     read_signature,
     signature_headers,
 )
+from molecule.connectors.http.cookie_sessions import Cookies, SessionLogin, is_session
 from molecule.connectors.http.header_checks import check_headers, check_outgoing_headers
 from molecule.connectors.http.oauth2.settings import ENDPOINT_FIELDS, read_oauth2
 from molecule.connectors.http.oauth2.token_cache import TokenCache
@@ -84,10 +86,12 @@ class _RequestState:
     """The method and URL last sent. A redirect changes them."""
     status: int = 0
     """The status of the response, once its headers have arrived."""
+    cookies: Cookies | None = None
+    is_redirected: bool = False
 
 
 class _TokenRejected(Exception):
-    """The server responded with 401 to an access token that may have expired."""
+    """The server rejected an access token or a session, and the request may be sent again."""
 
 
 _Received = TypeVar("_Received")
@@ -111,7 +115,8 @@ SPEC: Final = ConnectorSpec(
         "auth": Field.any(
             "Authentication method, selected by `type`, with each type's fields in "
             "parentheses: `bearer`, `basic` (`user`), `api_key` (`header`), `hmac` "
-            "(`signature`, `timestamp` and more, as in `http.listen`), or an "
+            "(`signature`, `timestamp` and more, as in `http.listen`), "
+            "[`session`](http.md#cookie-sessions) (`path`, `user` and more), or an "
             "[OAuth2](http.md#oauth2) grant: `oauth2.client_credentials`, "
             "`oauth2.refresh_token` or `oauth2.jwt_bearer`."
         ),
@@ -137,6 +142,10 @@ SPEC: Final = ConnectorSpec(
             "effect. If false, a write that gets a 503 without `Retry-After` is in "
             "doubt: it may have taken effect."
         ).formerly("refuses_by_503"),
+        "keep_cookies": Field.boolean(
+            "Send the server's cookies back to it, and keep them out of documents. For a login, "
+            "use `auth: {type: session}` instead."
+        ),
         "response_bytes_max": Field.integer(
             "Maximum size of a response body in bytes.",
             default=8 * 1024 * 1024,
@@ -180,6 +189,12 @@ class Http:
             has_credential=self._credential_reference is not None,
         )
         self.sends_password = self._auth is not None and self._auth["type"] == "basic"
+        auth = settings.anything("auth")
+        self._session_login = (
+            SessionLogin(auth, self.base_url, self._send_login) if is_session(auth) else None
+        )
+        self._login_password = ""
+        self._cookie_jar: Cookies | None = None
         self._oauth2 = read_oauth2(settings)
         self._certificate = settings.optional_text("certificate")
         self._tokens: TokenCache | None = None
@@ -216,6 +231,11 @@ class Http:
             self._credential_header = "Authorization"
         elif self._auth and self._credential_reference:
             self._configure_auth(self._auth, self._credential(self._credential_reference))
+        elif self._session_login and self._credential_reference:
+            self._login_password = self._credential(self._credential_reference)
+            self._credential_header = "Cookie"
+        if self._settings.has("keep_cookies") and self._settings.boolean("keep_cookies"):
+            self._cookie_jar = Cookies(self.base_url)
         options = self._proxies.session_options()
         self._request_class = options["request_class"]
         options["request_class"] = _fenced(
@@ -279,7 +299,9 @@ class Http:
         try:
             status, _, _ = await self.send(request, call)
         except StepError as error:
-            if error.error_code in ("proxy", outbound_list.ERROR_CODE):
+            if error.error_code in ("proxy", outbound_list.ERROR_CODE) or (
+                self._session_login and error.error_code == "credential"
+            ):
                 raise
             raise unreachable(error, host) from None
         if status == HTTPStatus.UNAUTHORIZED:
@@ -331,10 +353,12 @@ class Http:
         return {name: self.redact_token(value.encode()).decode() for name, value in headers.items()}
 
     def redact_token(self, content: bytes) -> bytes:
-        """Remove the OAuth2 access token from `content`, so that errors can quote it.
+        """Remove the OAuth2 access token and cookies from `content`, so that errors can quote it.
 
         The general secret redactor does not know these tokens.
         """
+        if self._cookie_jar is not None:
+            content = self._cookie_jar.redact(content)
         return self._tokens.redact(content) if self._tokens is not None else content
 
     async def exchange(
@@ -348,6 +372,8 @@ class Http:
         `receive` gets the headers with lower-case names. Raises `StepError` if the response is
         missing or interrupted. A request with a `foreign_url` goes there, without credentials.
         """
+        if self._session_login is not None and "foreign_url" not in body:
+            return await self._exchange_in_session(self._session_login, body, call, receive)
         if self._tokens is None or "foreign_url" in body:
             return await self._exchange(body, call, receive)
         token = await self._access_token(self._tokens, call)
@@ -358,6 +384,52 @@ class Http:
             self._tokens.invalidate(token)
         token = await self._access_token(self._tokens, call)
         return await self._exchange(body, call, receive, token)
+
+    async def _exchange_in_session(
+        self,
+        login: SessionLogin,
+        body: Mapping[str, Any],
+        call: CallContext,
+        receive: Callable[["HttpResponse", dict[str, str]], Awaitable[_Received]],
+    ) -> _Received:
+        self._cookie_jar = await login.session(self._login_password, call)
+        with contextlib.suppress(_TokenRejected):
+            return await self._exchange(body, call, receive, may_renew=True)
+        self._cookie_jar = await login.session(self._login_password, call)
+        return await self._exchange(body, call, receive)
+
+    async def _send_login(
+        self, body: Mapping[str, Any], call: CallContext, cookies: Cookies
+    ) -> tuple[int, str]:
+        async def read_head(response: "HttpResponse", headers: dict[str, str]) -> tuple[int, str]:
+            return response.status, headers.get("location", "")
+
+        return await self._exchange(body, call, read_head, login_jar=cookies)
+
+    def _check_session(self, response: Any, state: _RequestState, *, may_renew: bool) -> None:
+        """Handle a response that asks for a login. The login page is never a request's result."""
+        login = self._session_login
+        if login is None or state.cookies is None:
+            return
+        hops = (*response.history, response)
+        if not any(
+            login.is_expired(hop.status, str(hop.url), hop.headers.get("Location", ""))
+            for hop in hops
+        ):
+            return
+        is_redirect = bool(response.history) or response.status < HTTPStatus.BAD_REQUEST
+        if may_renew:
+            login.invalidate(state.cookies)
+            if state.is_safe:
+                raise _TokenRejected
+        else:
+            login.back_off()
+        if is_redirect:
+            raise _not_sent_error(
+                "the server redirected the request and asked for a login; if this continues, check "
+                "the connection's `auth` and credential",
+                state,
+            )
 
     async def _access_token(self, tokens: TokenCache, call: CallContext) -> str:
         try:
@@ -377,6 +449,7 @@ class Http:
         token: str = "",
         *,
         may_renew: bool = False,
+        login_jar: Cookies | None = None,
     ) -> _Received:
         import aiohttp
         import yarl
@@ -390,6 +463,7 @@ class Http:
             self.base_url,
             self._credential_header,
             is_foreign="foreign_url" in body,
+            cookies=login_jar or self._cookie_jar,
         )
         if isinstance(body["content"], list) and self._auth and self._auth["type"] == "hmac":
             message = "body: stored content is too large to sign with `auth: {type: hmac}`"
@@ -408,13 +482,18 @@ class Http:
                 ) as response,
             ):
                 state.status = response.status
-                if may_renew and response.status == 401 and not response.history:
+                if login_jar is None and "foreign_url" not in body:
+                    self._check_session(response, state, may_renew=may_renew)
+                if may_renew and response.status == 401 and _had_no_effect(response, state):
                     raise _TokenRejected
                 if response.method != body["method"] and response.status not in range(200, 300):
                     raise _not_sent_error(f"a redirect led to {response.status}", state)
-                return await receive(response, _response_headers(response))
+                return await receive(response, _visible_headers(response, body, state))
         except StepError as error:
-            if error.error_code == outbound_list.ERROR_CODE and state.sent and not state.is_safe:
+            is_refused = error.error_code == outbound_list.ERROR_CODE or (
+                error.error_code == "proxy" and state.is_redirected
+            )
+            if is_refused and state.sent and not state.is_safe:
                 raise _not_sent_error(error.message, state) from None
             raise
         except TimeoutError:
@@ -448,7 +527,8 @@ class Http:
     ) -> "HttpResponse":
         """Send a request, bypassing the session if it is simple, and return the response's head."""
         method, pool = body["method"], session.connector
-        if not body["redirects"] and body["path"].startswith("/") and pool is not None:
+        hooks = [state.cookies.middleware(lambda: state.is_foreign)] if state.cookies else None
+        if not (body["redirects"] or hooks) and body["path"].startswith("/") and pool is not None:
             if self._simple is None:
                 template = self._request_class(
                     "GET", url, headers=session.headers, loop=asyncio.get_running_loop()
@@ -458,7 +538,12 @@ class Http:
                 return await _send_simple(self._simple, method, encoded, len(data or b""), state)
         _REQUEST_STATE.set(state)
         return await session.request(
-            method, url, data=data, headers=headers, allow_redirects=body["redirects"]
+            method,
+            url,
+            data=data,
+            headers=headers,
+            allow_redirects=body["redirects"],
+            middlewares=hooks,
         )
 
 
@@ -487,6 +572,25 @@ async def read_at_most(response: "HttpResponse", size_bytes: int) -> bytes:
             response.close()
             break
     return bytes(memoryview(content)[:size_bytes])
+
+
+def _had_no_effect(rejection: "HttpResponse", state: _RequestState) -> bool:
+    """Return whether the connection's own server refused a request before acting on it."""
+    was_only_forwarded = all(hop.status in (307, 308) for hop in rejection.history)
+    return not state.is_foreign and (state.is_safe or was_only_forwarded)
+
+
+def _visible_headers(
+    response: "HttpResponse", request: Mapping[str, Any], state: _RequestState
+) -> dict[str, str]:
+    """Return the headers that a step may see. With `lists_cookies`, each cookie is one line."""
+    headers = _response_headers(response)
+    if state.cookies is not None:
+        headers.pop("set-cookie", None)
+    elif "lists_cookies" in request and "set-cookie" in headers:
+        lines = "\n".join(response.headers.getall("Set-Cookie"))
+        headers["set-cookie"] = decode_with_latin1_fallback(lines)
+    return headers
 
 
 def _response_headers(response: "HttpResponse") -> dict[str, str]:
@@ -542,6 +646,7 @@ def _fenced(
         def __init__(self, method: str, url: URL, **options: Any) -> None:
             state = _REQUEST_STATE.get()
             if state.sent:
+                state.is_redirected = True
                 url = URL(foreign_urls.escape_illegal(str(url)), encoded=True)
                 state.is_foreign |= not foreign_urls.is_same_server(state.base_url, str(url))
             if state.is_foreign:

@@ -8,9 +8,10 @@ Invariant: pagination always terminates, and never requests a URL outside the co
 """
 
 import asyncio
+import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any, Final
 from urllib.parse import unquote, urldefrag, urljoin, urlsplit
 
@@ -21,7 +22,7 @@ from molecule.component.contract import CallContext, FailedRecord, Reply, Reques
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.http import body_errors
+from molecule.connectors.http import body_errors, incremental
 from molecule.connectors.http.connector import Http
 from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
 from molecule.connectors.http.foreign_urls import origin
@@ -34,12 +35,15 @@ from molecule.connectors.http.messages import (
 from molecule.connectors.http.protocol_errors import Refusal
 from molecule.connectors.http.request_bodies import BodyEncoder
 from molecule.connectors.http.response_bodies import parse_body_async
+from molecule.connectors.support import saved_cursors
+from molecule.connectors.support.cursor_values import NUMBER
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.schema_field import record_schema, schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidConfig, StepError
 
 _PAGES_MAX: Final = 10_000_000
@@ -63,7 +67,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
     "http.paginate",
     Spec(
         title="Fetch all pages",
-        search_terms=("pagination", "paged", "cursor"),
+        search_terms=("pagination", "paged", "cursor", *saved_cursors.SEARCH_TERMS),
         summary="Fetch all pages of a paginated list and output its items.",
         fields={
             "method": Field.choice(
@@ -106,7 +110,8 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
                 required=False,
             ),
             "parameter_in": Field.choice(
-                "Where to send `parameter`. Defaults to `query` for GET and `body` for POST.",
+                "Where to send `parameter` and `cursor_parameter`. Defaults to `query` for GET and "
+                "`body` for POST.",
                 ("query", "body"),
                 required=False,
             ),
@@ -122,6 +127,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
                 minimum=1,
                 maximum=_PAGES_MAX,
             ),
+            **incremental.FIELDS,
             "schema": Field.schema(
                 "Schema of one item, which gives its fields their types and order. An item that "
                 "does not fit fails alone. See [formats](formats.md#schemas)."
@@ -186,6 +192,8 @@ class HttpPaginate:
         self._more = body_errors.body_expression(config, "more", "page")
         self._items = body_errors.body_expression(config, "items", "page")
         self._errors = body_errors.BodyCheck.read(config)
+        is_incremental = saved_cursors.is_incremental(config, "cursor_parameter")
+        self.cursor = incremental.ApiCursor(config) if is_incremental else None
         schema = schema_of(config)
         self.record_schema = None if schema is None else record_schema(schema, None)
         self.fails_alone = schema is not None
@@ -200,6 +208,14 @@ class HttpPaginate:
         self._is_in_body = location == "body"
         if not is_post and (self._body is not None or self._is_in_body):
             raise InvalidConfig("method: must be POST with `body` or `parameter_in: body`")
+        if (
+            self._by not in ("link", "next")
+            and self.cursor
+            and self.cursor.parameter == self._parameter
+        ):
+            raise InvalidConfig(
+                "cursor_parameter: must differ from `parameter`, which selects the page"
+            )
         if (self._next is not None) != (self._by in ("next", "cursor")):
             raise InvalidConfig(
                 "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
@@ -207,7 +223,7 @@ class HttpPaginate:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
-        page = {
+        page: _Page = {
             "method": self._method,
             "path": self._head.path(document, context.names),
             "headers": self._head.headers(document, context.names),
@@ -217,6 +233,12 @@ class HttpPaginate:
         }
         if self._method == "POST":
             page["value"] = self._body.value(document, context.names) if self._body else {}
+        if self.cursor is not None:
+            identity = payload.encode_value([page["path"], page["headers"], page.get("value")])
+            page["load"] = {
+                "step": context.step,
+                "request_digest": hashlib.sha256(identity).hexdigest(),
+            }
         return _request_for(self._with_first_position(page))
 
     def _with_first_position(self, page: _Page) -> _Page:
@@ -224,6 +246,31 @@ class HttpPaginate:
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Return the items of one page, and the request for the next page if there is one."""
+        page, cursor = request.body, self.cursor
+        if cursor is None:
+            return await self._read_page(client, request, call)
+        load = incremental.Progress(**page["load"])
+        if "pages" not in page:
+            source = f"{client.base_url} {self._items.source if self._items else ''}"
+            await cursor.start(load, source, call)
+            if cursor.parameter and load.bound is not None:
+                text = cursor.requested(load.bound)
+                is_number = self._is_in_body and NUMBER.fullmatch(text)
+                value = lossless_json.loads_stored(text.encode()) if is_number else text
+                request = _request_for(self._with_parameter(page, value, cursor.parameter))
+        reply = await self._read_page(client, request, call, load)
+        if reply.next_request is None:
+            return replace(reply, detail=f"{reply.detail}; {await cursor.finish(load, call)}")
+        following = {**reply.next_request.body, "load": asdict(load)}
+        return replace(reply, next_request=_request_for(following))
+
+    async def _read_page(
+        self,
+        client: Http,
+        request: Request,
+        call: CallContext,
+        load: incremental.Progress | None = None,
+    ) -> Reply:
         page = request.body
         names = Names(now_ms=page["now_ms"])
         sent = page
@@ -251,6 +298,9 @@ class HttpPaginate:
         pages, count = page.get("pages", 0) + 1, page.get("items", 0) + len(items)
         page = {**page, "pages": pages, "items": count, "bytes": size}
         reply = Reply(tuple(items), f"{pages} pages, {count} documents{warning}")
+        if self.cursor is not None and load is not None:
+            changed = await asyncio.to_thread(self.cursor.changed, load, items, response_headers)
+            reply = Reply(tuple(changed), f"{pages} pages, {count} items fetched{warning}")
         if self.record_schema is not None:
             reply = await asyncio.to_thread(
                 _conformed, reply, self.record_schema, page, rejects=call.rejects_records
@@ -329,10 +379,11 @@ class HttpPaginate:
             return self._with_parameter(page, position)
         return {**page, "path": relative_path(client.base_url, page["path"], str(position))}
 
-    def _with_parameter(self, page: _Page, value: Any) -> _Page:
+    def _with_parameter(self, page: _Page, value: Any, name: str = "") -> _Page:
+        name = name or self._parameter
         if self._is_in_body:
-            return {**page, "value": _set_field(page["value"], self._parameter.split("."), value)}
-        return {**page, "path": _set_query_parameter(page["path"], self._parameter, str(value))}
+            return {**page, "value": _set_field(page["value"], name.split("."), value)}
+        return {**page, "path": _set_query_parameter(page["path"], name, str(value))}
 
 
 def _conformed(reply: Reply, schema: Schema, page: _Page, *, rejects: bool) -> Reply:

@@ -73,6 +73,12 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 ("body", "full"),
                 default="body",
             ),
+            "set_cookie": Field.choice(
+                "With `response: full`: whether the `Set-Cookie` headers are `joined` by commas, "
+                "which their dates also contain, or are a `list`.",
+                ("joined", "list"),
+                default="joined",
+            ),
             "response_format": Field.choice(
                 "How to read the response body. `auto` follows its `Content-Type`.",
                 FORMATS,
@@ -140,6 +146,7 @@ class HttpRequest:
         self.fails_alone = self._schema is not None
         self._encoder = request_bodies.BodyEncoder(config.anything("layout"), self._schema)
         self._is_full = config.text("response") == "full"
+        self._lists_cookies = config.has("set_cookie") and config.text("set_cookie") == "list"
         self._format = config.text("response_format")
         self._accepted = _read_statuses(config.anything("accept_status"))
         self._redirects = config.boolean("follow_redirects")
@@ -189,7 +196,8 @@ class HttpRequest:
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Return the body or the whole response, as `response` says."""
-        status, headers, content = await client.send(request.body, call)
+        sent = {**request.body, "lists_cookies": True} if self._lists_cookies else request.body
+        status, headers, content = await client.send(sent, call)
         detail = f"{request.target} -> {status}"
         is_success = status in range(200, 300)
         if not (is_success or self._in_verify or status in self._accepted):
@@ -232,7 +240,9 @@ class HttpRequest:
         is_xml = ContentType.parse(headers.get("content-type", "")).is_xml
         return "text" if self._format == "auto" and self._is_full and is_xml else self._format
 
-    def _result(self, status: int, headers: Mapping[str, str], body: Any) -> Any:
+    def _result(self, status: int, headers: Mapping[str, Any], body: Any) -> Any:
+        if self._lists_cookies and "set-cookie" in headers:
+            headers = {**headers, "set-cookie": headers["set-cookie"].split("\n")}
         if self._is_full or self._in_verify:
             return {"status": status, "headers": headers, "body": body}
         return body

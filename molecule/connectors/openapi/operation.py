@@ -9,7 +9,7 @@ from molecule.component.contract import CallContext, Operation, Reply, Request, 
 from molecule.component.imported_api import ApiOperation
 from molecule.component.registry import spec_of
 from molecule.component.spec import Field, Spec
-from molecule.connectors.http import body_errors
+from molecule.connectors.http import body_errors, incremental
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.request import HttpRequest
@@ -26,6 +26,7 @@ _REQUEST_OPTIONS: Final = ("response", "response_format", "accept_status", "foll
 _PAGE_OPTIONS: Final = {
     "paginate": "by",
     **{f"paginate_{name}": name for name in ("items", "next", "more", "parameter", "first")},
+    **{f"paginate_{name}": name for name in incremental.FIELDS},
     "pages_max": "pages_max",
 }
 """The field of `http.paginate` that each option sets."""

@@ -1,18 +1,12 @@
 """The `cursor`, `lookback` and `since` settings of `sql.query`, which load only changed rows.
 
-The cursor is stored as a baseline, like the previous list of a `diff` step, so the cluster replaces
-it only when the execution completes. It is stored with the number of rows for each of the highest
-values. A row that appears among those later was committed late, or follows an outlier, and the next
-load starts at that row.
+The cursor is stored with the number of rows for each of the highest values. A row that appears
+among those later was committed late, or follows an outlier, and the next load starts at that row.
 
 Invariant: the cursor that an execution submits never exceeds the rows that its query returned.
 """
 
-import datetime as dt
-import hashlib
-import math
 import time
-import uuid
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from decimal import Decimal
@@ -21,15 +15,14 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
 from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
 from molecule.connectors.sql.statement import Statement
-from molecule.definition.syntax import durations
-from molecule.model.encoding import payload
+from molecule.connectors.support import saved_cursors
+from molecule.connectors.support.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
+from molecule.connectors.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
 from molecule.model.encoding.columns import Column
 from molecule.model.encoding.exact_number import exact_fraction, exact_integer
 from molecule.model.errors import InvalidConfig
-from molecule.model.naming.ids import EffectKey
 
 FIELDS: Final = {
     "cursor": Field.text(
@@ -38,15 +31,7 @@ FIELDS: Final = {
         "as well as rows in which it is null and rows that were committed late.",
         required=False,
     ),
-    "lookback": Field.any(
-        "How far before the saved cursor to start, to include rows that were committed late: a "
-        "duration such as `10m`, or a number for a numeric cursor.",
-        required=False,
-    ),
-    "since": Field.any(
-        "Cursor value at which the first load starts. Changing it discards the saved cursor.",
-        required=False,
-    ),
+    **saved_cursors.FIELDS,
     "if_limited": Field.choice(
         "Whether to `fail` or `warn` if a statement with a `cursor` has a clause such as `LIMIT`, "
         "which can hide rows from every load.",
@@ -61,28 +46,19 @@ _RECENT_VALUES_MAX: Final = 2_000
 _RECENT_ROWS_MAX: Final = 100_000
 _RESET_VALUES_MIN: Final = 100
 """If at least this many of the highest values all disappear, the source counts as reset."""
-_EMPTY: Final = payload.encode_value({})
-_DIGEST_LENGTH: Final = 32
 
 ReadRows = Callable[[Statement, Mapping[str, Any], int], Awaitable[list[dict[str, Any]] | None]]
 """Runs a query and returns its rows, or None if there are more than the given number."""
 
 
-class Cursor:
+class Cursor(CursorSettings):
     """The settings of an incremental load."""
 
     def __init__(self, config: Config, statement: Statement) -> None:
-        self.column = check_column_name(config.text("cursor"), "cursor")
-        self.since = _text(config.anything("since")) if config.has("since") else None
+        check_column_name(config.text("cursor"), "cursor")
+        super().__init__(config, statement_error)
         self.statement = statement
         self.allows_limit = "if_limited" in config and config.text("if_limited") == "warn"
-        self._lookback = _text(config.anything("lookback")) if config.has("lookback") else "0"
-        self._lookback_ms = durations.milliseconds(self._lookback)
-        is_number = NUMBER.fullmatch(self._lookback) and not self._lookback.startswith("-")
-        if self._lookback_ms is None and not is_number:
-            raise InvalidConfig("lookback: must be a duration such as 10m, or a positive number")
-        if self.since is not None and not (NUMBER.fullmatch(self.since) or _is_time(self.since)):
-            raise InvalidConfig("since: must be a number, a date or a timestamp in ISO 8601 format")
         if not statement.is_select:
             raise InvalidConfig("cursor: requires a statement that is a SELECT")
         if any(name in (_BOUND, _FLOOR) for name, _ in statement.placeholders):
@@ -91,31 +67,7 @@ class Cursor:
     @classmethod
     def of(cls, config: Config, statement: Statement) -> "Cursor | None":
         """Return the step's settings, or None if it reads all rows."""
-        if config.has("cursor"):
-            return cls(config, statement)
-        for name in ("lookback", "since"):
-            if config.has(name):
-                raise InvalidConfig(f"{name}: requires `cursor`, the column that it applies to")
-        return None
-
-    def minus_lookback(self, value: str) -> str:
-        """Return the lower bound for a saved cursor, in the same format."""
-        if self._lookback == "0":
-            return value
-        parts = TIME.fullmatch(value)
-        if (parts is None) != (self._lookback_ms is None):
-            wanted = "a number" if parts is None else "a duration such as 10m"
-            raise statement_error(
-                f"lookback: must be {wanted}, because {self.column} holds {value}"
-            )
-        if parts is None:
-            bound = Decimal(value) - Decimal(self._lookback)
-            return format(bound, "f") if "." in value else str(math.floor(bound))
-        day, separator, clock, rest = parts.groups("")
-        start = dt.datetime.fromisoformat(f"{day}T{clock or '00:00:00'}")
-        lookback = dt.timedelta(seconds=math.ceil((self._lookback_ms or 0) / 1_000))
-        start -= min(lookback, start - dt.datetime.fromordinal(1))
-        return start.isoformat(separator) + rest if clock else start.date().isoformat()
+        return cls(config, statement) if saved_cursors.is_incremental(config) else None
 
 
 class IncrementalLoad:
@@ -124,9 +76,8 @@ class IncrementalLoad:
     def __init__(
         self, cursor: Cursor, step: str, values: Mapping[str, Any], call: CallContext
     ) -> None:
-        self._cursor, self._values, self._call = cursor, values, call
-        digest = hashlib.sha256(payload.encode_value(values)).hexdigest()[:_DIGEST_LENGTH]
-        self._name = f"{step}@{digest}"
+        self._cursor, self._values = cursor, values
+        self._saved = SavedCursor(step, values, call)
         self._settings = [cursor.column, cursor.since]
         self._column = cursor.column
         self._now_ms = time.time_ns() // 1_000_000
@@ -149,11 +100,7 @@ class IncrementalLoad:
             if not cursor.allows_limit:
                 raise statement_error(f"cursor: {problem}")
             self._notes.append(f"warning: {problem}")
-        # The cluster repeats its answer for this key, so every try has the same saved cursor.
-        saved = await self._exchange(_EMPTY, "start") or _EMPTY
-        # If the query fails and the execution still completes, the cursor must stay as it was.
-        await self._exchange(saved, uuid.uuid4().hex)
-        state, bound = payload.decode_value(saved), cursor.since
+        state, bound = await self._saved.read(), cursor.since
         if state.get("value") is not None and self._accept(state):
             self._highest, self._column = state["value"], state.get("column", cursor.column)
             self._floor = bound = cursor.minus_lookback(state["value"])
@@ -207,7 +154,7 @@ class IncrementalLoad:
         rows = await read(statement, values, 2 * _RECENT_VALUES_MAX)
         counts: Counter[str] = Counter()
         for value, count in map(dict.values, rows or ()):
-            counts[_text(value)] += int(count)
+            counts[cursor_text(value)] += int(count)
         start = self._floor if rows is None else bound
         for value in self._in_order(counts):
             if counts[value] > known.get(value, 0):
@@ -229,7 +176,7 @@ class IncrementalLoad:
                 )
             self._column = alike[0]
         column = columns[self._column]
-        counts = Counter(_text(cell) for cell in column.values if cell is not None)
+        counts = Counter(cursor_text(cell) for cell in column.values if cell is not None)
         if column.declared.startswith(("text", "character")) and not all(
             TIME.fullmatch(text) or NOT_FINITE.fullmatch(text) for text in counts
         ):
@@ -288,28 +235,10 @@ class IncrementalLoad:
             "floor": self._floor,
             "recent": dict(self._recent),
         }
-        await self._exchange(payload.encode_value(state), uuid.uuid4().hex)
+        await self._saved.submit(state)
         start = self._lower_bound or "the start"
         summary = f"{self._column} from {start}, new cursor {self._highest or 'none'}"
         return "; ".join((summary, *self._notes))
-
-    async def _exchange(self, submitted: bytes, suffix: str) -> bytes:
-        exchange = self._call.exchange_baseline
-        if exchange is None:
-            return b""
-        return await exchange(self._name, submitted, EffectKey(f"{self._call.effect_key}@{suffix}"))
-
-
-def _text(cell: Any) -> str:
-    return format(Decimal(repr(cell)), "f") if type(cell) is float else str(cell)
-
-
-def _is_time(text: str) -> bool:
-    try:
-        dt.datetime.fromisoformat(text)
-    except ValueError:
-        return False
-    return TIME.fullmatch(text) is not None
 
 
 def _parameter(bound: str, dialect: Dialect) -> Any:

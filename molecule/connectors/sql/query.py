@@ -20,6 +20,7 @@ from molecule.connectors.sql.rows import ROWS, shape_output
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows
+from molecule.connectors.support.saved_cursors import SEARCH_TERMS
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.encoding.row_batches import Rows
@@ -32,7 +33,7 @@ _LOOKUP_S_MAX: Final = 1.0
     "sql.query",
     Spec(
         title="Query rows",
-        search_terms=("select", "read"),
+        search_terms=("select", "read", *SEARCH_TERMS),
         summary="Run a query and output its rows.",
         fields={
             "statement": Field.text(

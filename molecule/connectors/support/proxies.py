@@ -204,9 +204,8 @@ class Proxies:
 
     async def _check_response(self, response: "ClientResponse") -> None:
         is_login = response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED
-        # After a redirect, the first request did reach its target.
-        is_first_and_plain = response.url.scheme == "http" and not response.history
-        if is_login and is_first_and_plain and (proxy := self.select(response.url)):
+        # aiohttp sets `response.history` later. Reading it here would cache it as empty.
+        if is_login and response.url.scheme == "http" and (proxy := self.select(response.url)):
             response.close()
             raise _refusal(proxy.url, response.status, response.reason or "")
 

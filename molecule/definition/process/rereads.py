@@ -106,8 +106,10 @@ def _numbers_rows(steps: Sequence[StepNode], step: StepNode) -> bool:
 
 def _is_always_list(step: StepNode) -> bool:
     """Return whether even a single result is a row, and not a lookup for the input document."""
+    if step_roles.has_cursor(step):
+        return True
     if step.type == "sql.query":
-        return step_roles.has_cursor(step) or not step.config.expressions("parameters").items
+        return not step.config.expressions("parameters").items
     is_table = _setting(step, "format") in _TABLE_FORMATS
     return is_table or _verb(step) in _LIST_VERBS or step.type == "queue.get"
 

@@ -11,8 +11,10 @@ _NOT_DELIVERIES: Final = frozenset({"dedup", "diff", "queue.get", "notify"})
 
 
 def has_cursor(step: StepNode) -> bool:
-    """Return whether the step is an incremental query."""
-    return step.type == "sql.query" and step.config.has("cursor")
+    """Return whether the step is an incremental read of a database or an API."""
+    if step.type in ("sql.query", "http.paginate"):
+        return step.config.has("cursor")
+    return step.spec.over_http and step.config.has("paginate_cursor")
 
 
 def saves_progress(step: StepNode) -> bool:

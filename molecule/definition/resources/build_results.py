@@ -15,6 +15,7 @@ from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.process.rereads import repeated_removals
+from molecule.definition.resources.listener_slashes import listener_of
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.names import Names
@@ -106,7 +107,7 @@ class BuiltOptions:
             options.spread,
             options.expires_ms,
             options.dedup_window_ms,
-            definition.trigger.listening,
+            listener_of(definition),
             gates,
             options.durability,
             definition.trigger.hearing,

@@ -72,6 +72,21 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("http.download", "url"): 9,
     ("http.paginate", "schema"): 9,
     **{
+        key: 10
+        for name in ("cursor", "cursor_parameter", "lookback", "since")
+        for key in (("http.paginate", name), ("*.*", f"paginate_{name}"))
+    },
+    ("http.listen", "cors"): 10,
+    ("http.listen", "slashes"): 10,
+    ("http.request", "set_cookie"): 10,
+    **{
+        key: 10
+        for name in ("keep_cookies", "auth.type=session")
+        for key in (("*", name), ("environments", f"*connections.*.{name}"))
+    },
+    ("environments", "routes.*.failures"): 10,
+    ("environments", "routes.*.error_messages"): 10,
+    **{
         ("http.listen", name): 9
         for name in ("parameters", "responses", "result", "response_format")
     },

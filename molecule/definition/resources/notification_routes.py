@@ -37,8 +37,16 @@ FIELDS: Final[Mapping[str, Field]] = {
         "the route receives only notifications that name it.",
         required=False,
     ),
+    "failures": Field.boolean(
+        "Whether to notify the route when an execution fails, needs an operator or leaves dead "
+        "letters."
+    ),
+    "error_messages": Field.boolean(
+        "Whether a failure's notification quotes the error message, which may contain data.",
+        default=True,
+    ),
     "processes": Field.texts(
-        "Limits process alerts to those of the listed processes.", required=False
+        "Limits process alerts and failures to those of the listed processes.", required=False
     ),
     "cluster": Field.boolean("Whether the route also receives cluster-wide alerts.", default=True),
     "group": Field.duration(
@@ -108,6 +116,8 @@ def read_routes(
             reader.report(node, f"{where}.escalate.to", what)
         stored = asdict(route)
         del stored["environment"], stored["name"]
+        if not route.failures:  # Nodes of release 0.5.0 reject these keys.
+            del stored["failures"], stored["error_messages"]
         stored["quiet"] = list(route.quiet) if route.quiet else None
         routes[name] = {"written": node.plain(), "route": stored}
     return routes
@@ -141,6 +151,8 @@ def _read_route(
         to=config.texts("to"),
         alerts=config.texts("alerts"),
         processes=config.texts("processes"),
+        failures=config.boolean("failures"),
+        error_messages=config.boolean("error_messages"),
         cluster=config.boolean("cluster"),
         group_ms=config.duration_ms("group"),
         repeat_ms=config.duration_ms("repeat"),

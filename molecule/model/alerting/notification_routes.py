@@ -56,7 +56,7 @@ class Route:
     delivered whatever its severity.
     """
     processes: tuple[str, ...] = ()
-    """The processes whose alerts this route receives; empty means all."""
+    """The processes whose alerts and failures this route receives; empty means all."""
     cluster: bool = True
     """Whether the route also receives alerts that belong to no environment."""
     group_ms: int = 0
@@ -69,6 +69,10 @@ class Route:
     escalate_to: str = ""
     """The name of another route in the same environment."""
     heartbeat_ms: int = 0
+    failures: bool = False
+    """Whether the route is notified when an execution fails."""
+    error_messages: bool = True
+    """Whether a failure's notification may quote the error message."""
 
     @property
     def key(self) -> str:
@@ -89,3 +93,12 @@ def routes_from_settings(environment: str, routes: Mapping[str, Any]) -> Iterato
             quiet=QuietHours(*quiet) if quiet else None,
             **route,
         )
+
+
+def failure_routes(environment: str, routes: Mapping[str, Any]) -> dict[str, str]:
+    """Return the routes that receive failures, in the form of `PutEnvironment.failure_routes`."""
+    return {
+        route.name: " ".join(route.processes)
+        for route in routes_from_settings(environment, routes)
+        if route.failures
+    }

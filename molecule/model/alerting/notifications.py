@@ -1,4 +1,4 @@
-"""Define notifications for alerts, deadline breaches, approvals and `notify` steps.
+"""Define notifications for alerts, failures, deadline breaches, approvals and `notify` steps.
 
 The producer of a notification does not know how it is delivered.
 
@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-Kind = Literal["alert", "deadline", "approval", "step", "heartbeat"]
+Kind = Literal["alert", "failure", "deadline", "approval", "step", "heartbeat"]
 Severity = Literal["page", "ticket", "info"]
 State = Literal["firing", "resolved"]
 

@@ -31,6 +31,8 @@ class SiteRoute(LinkMessage):
     rate_limit: _Count = 0
     rate_each: _Count = 0
     body: _Name = ""
+    cors: tuple[_Name, ...] = Field((), max_length=http_path.ORIGINS_MAX)
+    slash_parameters: tuple[_Name, ...] = Field((), max_length=http_path.SEGMENTS_MAX)
 
     @field_validator("path")
     @classmethod

@@ -11,6 +11,8 @@ from typing import Final
 
 LENGTH_MAX: Final = 256
 SEGMENTS_MAX: Final = 16
+ORIGINS_MAX: Final = 100
+"""The most origins that a listener can list in `cors`."""
 CAPTURE_PREFIX: Final = "/in/~test/"
 """Starts the URL of a test call, which a proxy forwards like that of a listener."""
 

@@ -122,7 +122,7 @@ def _build_alert_evaluator(
     components: tuple[LeaderService, Agent, PayloadStore, Proposer],
 ) -> AlertEvaluator:
     leader, agent, _, proposer = components
-    public_url = config.public_url.rstrip("/") or f"https://{config.http}"
+    public_url = config.link_url
     metrics.public_url.replace({(public_url,): 1})
     evaluator = AlertEvaluator(
         node=config.id,

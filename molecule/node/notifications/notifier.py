@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 import structlog
@@ -27,6 +28,7 @@ from molecule.model.errors import MoleculeError, NoLeader
 from molecule.node.clocks import aligned_timers
 from molecule.node.leader.connection_tests import ClusterConnectionTest
 from molecule.node.monitoring import alert_evaluator
+from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.node.notifications.retry_policy import RetryPolicy
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.scheduler import notification_routing
@@ -58,6 +60,7 @@ class Notifier:
         confirm: Callable[[], Awaitable[None]],
         now_ms: Callable[[], int],
         metrics: NotificationMetrics,
+        failures: FailureMessages,
         now_s: Callable[[], float] = time.monotonic,
     ) -> None:
         """Create the notifier. `confirm` must return once a majority has confirmed this leader."""
@@ -65,7 +68,7 @@ class Notifier:
         self._epoch, self._state, self._routes = epoch, state, routes
         self._propose, self._send, self._confirm = propose, send, confirm
         self._now_ms, self._now_s = now_ms, now_s
-        self._metrics = metrics
+        self._metrics, self._failures = metrics, failures
         self._time_anchor = (0, 0.0)
         """The latest time in the state, and the local time at which it was first seen."""
         self._in_flight: set[str] = set()
@@ -136,6 +139,7 @@ class Notifier:
             acknowledged=lambda notice: alert_evaluator.is_silenced(state, notice, time_ms=time_ms),
             resting=self._retries.backing_off(),
             most=self._retries.batch_limits,
+            uses=partial(notification_routing.uses_connection, state),
         )
         # An unreadable route may still need notifications that all other routes have received.
         if unreadable:
@@ -228,6 +232,7 @@ class Notifier:
         """
         # Clusters may share a receiver, and one must not resolve another's incident.
         part = f"{self._cluster}/{part}"
+        notices = [self._failures.word(self._state(), route, notice) for notice in notices]
         reply = await self._send(
             delivery_request(
                 self._state(), route, notices, key=key, part=part, at_ms=self._now_ms()

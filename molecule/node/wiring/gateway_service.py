@@ -65,6 +65,7 @@ from molecule.node.leader.standby_barrier import AskStandby
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.monitoring.diagnostics import LocalNodeQueries
+from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.queries.connection_sessions import SessionsClient
@@ -424,6 +425,7 @@ def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> No
         confirm=deps.catch_up,
         now_ms=wall_ms,
         metrics=deps.metrics.notifications,
+        failures=FailureMessages(deps.config.link_url, "error_messages" in deps.config.site.share),
     )
 
 

@@ -16,7 +16,7 @@ _RETRIES_MAX: Final = 10
     Spec(
         title="Try and catch",
         icon="life-buoy",
-        search_terms=("error handling", "exception", "bad rows"),
+        search_terms=("error handling", "exception", "bad rows", "on failure"),
         summary="Run `body`, and send failures to the first `catch` that matches the error.",
         fields={
             "each": Field.boolean(

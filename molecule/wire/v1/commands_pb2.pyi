@@ -1927,6 +1927,8 @@ class Listener(_message.Message):
     RATE_EACH_FIELD_NUMBER: _builtins.int
     BODY_FIELD_NUMBER: _builtins.int
     VIA_HUB_FIELD_NUMBER: _builtins.int
+    CORS_FIELD_NUMBER: _builtins.int
+    SLASH_PARAMETERS_FIELD_NUMBER: _builtins.int
     method: _builtins.str
     path: _builtins.str
     """For example /orders/{order}."""
@@ -1949,6 +1951,14 @@ class Listener(_message.Message):
     """raw | both; empty: the body is parsed."""
     via_hub: _builtins.bool
     """On a site: callers may also reach it through the hub."""
+    @_builtins.property
+    def cors(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The origins whose pages may call it, or *."""
+
+    @_builtins.property
+    def slash_parameters(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The path parameters that may contain a slash."""
+
     def __init__(
         self,
         *,
@@ -1964,10 +1974,12 @@ class Listener(_message.Message):
         rate_each: _builtins.int = ...,
         body: _builtins.str = ...,
         via_hub: _builtins.bool = ...,
+        cors: _abc.Iterable[_builtins.str] | None = ...,
+        slash_parameters: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["auth", b"auth", "body", b"body", "body_bytes_max", b"body_bytes_max", "checked", b"checked", "method", b"method", "path", b"path", "rate_each", b"rate_each", "rate_limit", b"rate_limit", "rate_per_ms", b"rate_per_ms", "reply", b"reply", "timeout_ms", b"timeout_ms", "via_hub", b"via_hub"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["auth", b"auth", "body", b"body", "body_bytes_max", b"body_bytes_max", "checked", b"checked", "cors", b"cors", "method", b"method", "path", b"path", "rate_each", b"rate_each", "rate_limit", b"rate_limit", "rate_per_ms", b"rate_per_ms", "reply", b"reply", "slash_parameters", b"slash_parameters", "timeout_ms", b"timeout_ms", "via_hub", b"via_hub"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2079,12 +2091,33 @@ class PutEnvironment(_message.Message):
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         def WhichOneof(self, oneof_group: _Never) -> None: ...
 
+    @_typing.final
+    class FailureRoutesEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     SETTINGS_FIELD_NUMBER: _builtins.int
     DIGEST_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
     DRIVERS_FIELD_NUMBER: _builtins.int
     UNAFFECTED_FIELD_NUMBER: _builtins.int
+    FAILURE_ROUTES_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     digest: _builtins.str
     @_builtins.property
@@ -2101,6 +2134,10 @@ class PutEnvironment(_message.Message):
     def unaffected(self) -> Global___UnaffectedTriggers:
         """Absent: all triggers of the environment restart."""
 
+    @_builtins.property
+    def failure_routes(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """For each route that receives failures, its processes, separated by spaces; empty: all."""
+
     def __init__(
         self,
         *,
@@ -2110,10 +2147,11 @@ class PutEnvironment(_message.Message):
         actor: Global___Actor | None = ...,
         drivers: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
         unaffected: Global___UnaffectedTriggers | None = ...,
+        failure_routes: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "settings", b"settings", "unaffected", b"unaffected"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "environment", b"environment", "settings", b"settings", "unaffected", b"unaffected"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "environment", b"environment", "failure_routes", b"failure_routes", "settings", b"settings", "unaffected", b"unaffected"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

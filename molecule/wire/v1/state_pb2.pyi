@@ -736,6 +736,7 @@ class EnvironmentRow(_message.Message):
     PUT_AT_MS_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
     DRIVERS_FIELD_NUMBER: _builtins.int
+    FAILURE_ROUTES_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     digest: _builtins.str
     put_at_ms: _builtins.int
@@ -744,6 +745,8 @@ class EnvironmentRow(_message.Message):
     def settings(self) -> Global___PayloadMarkRow: ...
     @_builtins.property
     def drivers(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
+    @_builtins.property
+    def failure_routes(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     def __init__(
         self,
         *,
@@ -753,10 +756,11 @@ class EnvironmentRow(_message.Message):
         put_at_ms: _builtins.int = ...,
         actor: _builtins.str = ...,
         drivers: _abc.Iterable[Global___Pair] | None = ...,
+        failure_routes: _abc.Iterable[Global___Pair] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["settings", b"settings"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "name", b"name", "put_at_ms", b"put_at_ms", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "failure_routes", b"failure_routes", "name", b"name", "put_at_ms", b"put_at_ms", "settings", b"settings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -53,11 +53,14 @@ def _by_urgency(notices: Sequence[Notification]) -> list[Notification]:
 def _block(notice: Notification) -> str:
     label = "over" if notice.state == "resolved" else notice.severity
     labels = ", ".join(f"{name}={value}" for name, value in notice.labels.items())
+    link_label = "What to do"
+    if notice.kind == "failure":  # Its title and link already contain the labels.
+        labels, link_label = f"environment={notice.environment}", "Execution"
     lines = [
         f"[{label}] {notice.title}",
         f"{notice.name}, {instants.format_utc(notice.at_ms)}" + (f", {labels}" if labels else ""),
         notice.text,
-        f"What to do: {notice.runbook}" if notice.runbook else "",
+        f"{link_label}: {notice.runbook}" if notice.runbook else "",
     ]
     return "\n".join(line for line in lines if line)
 
@@ -95,7 +98,8 @@ def pagerduty(notices: Sequence[Notification], *, routing_key: str, part: str) -
         },
     }
     if first.runbook.startswith("https://"):
-        event["links"] = [{"href": first.runbook, "text": "Runbook"}]
+        label = "Execution" if first.kind == "failure" else "Runbook"
+        event["links"] = [{"href": first.runbook, "text": label}]
     return event
 
 

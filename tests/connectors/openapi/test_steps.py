@@ -9,6 +9,7 @@ from molecule.config import Limits
 from molecule.definition.imported import packaging
 from molecule.definition.imported.importing import Selection
 from molecule.definition.package import contents
+from molecule.definition.process import step_roles
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 from molecule.rehearsal import mock_targets, suite
@@ -108,6 +109,12 @@ async def test_a_test_case_mocks_the_pages_of_an_operation():
 
     assert not report.findings
     assert [result.problems for result in report.results] == [()]
+
+
+def test_an_operation_with_a_cursor_saves_progress():
+    step = shop.make_step("type: shop.listOrders, paginate: page, paginate_cursor: number")
+    assert step.component.cursor.column == "number"
+    assert step_roles.saves_progress(step)
 
 
 def test_the_suggested_stub_has_the_fields_of_the_result():

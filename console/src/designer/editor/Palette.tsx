@@ -1,5 +1,6 @@
-import { MoveRight } from "lucide-react";
+import { BellRing, MoveRight } from "lucide-react";
 import { appearanceOf } from "@/diagram/appearance";
+import { FAILURE_TITLE } from "@/pages/alerts/FailureDialog";
 import type { Fields } from "@/process/document";
 import { setValue } from "@/process/edit";
 import { TRIGGER } from "@/process/model";
@@ -34,6 +35,16 @@ const PATTERNS = new Map([
   ...["csv", "json", "xml", "parquet"].map((format) => [format, `*.${format}`] as const),
 ]);
 
+const ON_FAILURE: Omit<Choice, "choose"> = {
+  name: FAILURE_TITLE,
+  title: "On failure",
+  group: "Responses and notifications",
+  description: "Send the cause and a link to Slack, email, PagerDuty or a webhook.",
+  terms: ["on failure", "on error", "failed", "notify", "notification", "alert"],
+  icon: BellRing,
+  tone: "neutral",
+};
+
 function toChoices(
   components: Component[],
   choose: (component: Component, preset: Fields) => void,
@@ -51,10 +62,12 @@ interface Props {
   store: EditorStore;
   process: Process;
   vocabulary: Vocabulary;
+  /** Opens the form for failure notifications, which are a setting and not a step. */
+  onNotify?: () => void;
   onClose: () => void;
 }
 
-function describe({ request, store, process, vocabulary }: Props) {
+function describe({ request, store, process, vocabulary, onNotify }: Props) {
   const steps = stepComponents(vocabulary.catalog);
   const create = (component: Component) => newStep(component, process, vocabulary);
   const triggers = toChoices(triggerComponents(vocabulary.catalog), (trigger, preset) => {
@@ -81,6 +94,7 @@ function describe({ request, store, process, vocabulary }: Props) {
           const step = { ...create(component), ...preset };
           store.edit((text) => insertStep(text, slot, step), slotKeyPath(slot));
         }),
+        ...(onNotify ? [{ ...ON_FAILURE, choose: onNotify }] : []),
         ...triggers.map((each) => ({ ...each, aside: "Use as the trigger" })),
       ];
       return { title: `Add a step ${describeSlot(slot)}`, placeholder: STEP_EXAMPLES, choices };

@@ -4,6 +4,7 @@ import type { KeyboardEvent, ReactNode } from "react";
 import { flushSync } from "react-dom";
 import { findCard } from "@/diagram/ProcessDiagram";
 import type { DiagramProps } from "@/diagram/ProcessDiagram";
+import { FailureDialog } from "@/pages/alerts/FailureDialog";
 import { parseProcess, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { useSamples } from "../samples/SampleProvider";
@@ -67,6 +68,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
   const [store] = useState(() => createStore(props));
   const snapshot = useSyncExternalStore(store.subscribe, store.read);
   const [request, setRequest] = useState<PaletteRequest>();
+  const [isNotifying, setNotifying] = useState(false);
   const [panes, setPanes] = useState<Panes>(() => ({
     canvas: true,
     yaml: localStorage.getItem(YAML_PANE_KEY) === "open",
@@ -197,7 +199,15 @@ export function ProcessEditor(props: ProcessEditorProps) {
         <Palette
           {...{ request, store, vocabulary }}
           process={snapshot.process}
+          onNotify={environment ? () => setNotifying(true) : undefined}
           onClose={() => setRequest(undefined)}
+        />
+      )}
+      {isNotifying && environment && (
+        <FailureDialog
+          environment={environment}
+          process={snapshot.process.name}
+          onClose={() => setNotifying(false)}
         />
       )}
     </div>

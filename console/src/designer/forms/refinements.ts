@@ -35,7 +35,26 @@ const STRUCTURES: FieldChanges = {
   "guard.breaker": objectOf({ failures: INTEGER, within: DURATION, open: DURATION }),
   "http.listen.rate": objectOf({ ...RATE, each: { ...INTEGER, label: "Limit per client" } }),
 };
+const CURSOR = { label: "Only changes since the last run", isProminent: true };
+const API_CURSOR = {
+  ...CURSOR,
+  description: "Name the field that shows when an item last changed, such as `updated_at`.",
+};
+const CURSOR_PARAMETER = { label: "Parameter that asks for changes", isProminent: true };
 const WORDING: FieldChanges = {
+  "sql.query.cursor": CURSOR,
+  "http.paginate.cursor": API_CURSOR,
+  "http.paginate.cursor_parameter": CURSOR_PARAMETER,
+  "http.paginate.items": { isProminent: true },
+  "http.paginate.query": { isProminent: true },
+  "http.paginate.path": { isProminent: true },
+  paginate_cursor: API_CURSOR,
+  paginate_cursor_parameter: CURSOR_PARAMETER,
+  paginate_lookback: { label: "Lookback" },
+  paginate_since: { label: "First cursor value" },
+  "http.listen.cors": { label: "Web pages that may call it (CORS)" },
+  "http.listen.slashes": { label: "Slashes in path parameters" },
+  "http.request.set_cookie": { label: "Several Set-Cookie headers" },
   "try.each": { label: "Handle each document separately" },
   "call.by": { label: "Or choose the process by" },
   "call.processes": { label: "Processes to choose from" },
@@ -50,7 +69,7 @@ const WORDING: FieldChanges = {
     description: "A run is missed if it cannot start in time, as during an outage.",
   },
   "schedule.calendar": { label: "Days off" },
-  "http.paginate.by": { label: "Paging", choiceLabels: PAGING_LABELS },
+  "http.paginate.by": { label: "Paging", choiceLabels: PAGING_LABELS, isProminent: true },
   paginate: {
     label: "Paging",
     choiceLabels: PAGING_LABELS,
@@ -92,6 +111,9 @@ const PRECONDITION = /^(?:For|With) ((?:`\w+: \w+`(?: and | or )?)+)(:|,) /;
 
 function isRelevant(name: string, field: FieldSchema, current: (name: string) => unknown) {
   if (name === "paginate_next") return ["next", "cursor"].includes(String(current("paginate")));
+  if (name === "cursor_parameter") return !!current("cursor");
+  if (/^paginate_(cursor_parameter|lookback|since)$/.test(name))
+    return !!current("paginate_cursor");
   if (name.startsWith("paginate_")) return !!current("paginate");
   if (name === "processes") return !current("process");
   if (name === "members") return current("compression") === "zip";

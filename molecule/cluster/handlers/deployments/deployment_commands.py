@@ -174,6 +174,7 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
         digest=command.digest,
         settings=settings,
         drivers=drivers,
+        failure_routes=dict(sorted(command.failure_routes.items())),
         put_at_ms=state.time_ms,
         actor=actor_text(command.actor),
     )

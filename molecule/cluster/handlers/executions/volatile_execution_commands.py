@@ -12,6 +12,7 @@ from typing import Any, Final
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.rules.data import retention
 from molecule.cluster.rules.executions import step_records
+from molecule.cluster.rules.reporting import failure_notifications
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes, HistoryRow
@@ -42,6 +43,8 @@ def record_volatile(state: ClusterState, command: wire.RecordVolatile, changes: 
     written = 0
     for record in command.records:
         view = _history_view(state, record, index=changes.index)
+        if record.state == ExecutionState.FAILED and not record.dry_run:
+            failure_notifications.notify(state, view, changes)
         owner = (record.environment, record.process)
         if view["ended_at_ms"] < retention.cutoff_for(state, RetentionClass.HISTORY, *owner):
             continue

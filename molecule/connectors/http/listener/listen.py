@@ -1,5 +1,6 @@
 """The `http.listen` trigger: start an execution for each HTTPS request, on any node."""
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
 _AUTH: Final = ("token", "none", "hmac", "basic", "oidc", "mtls")
 _DECLARATIONS: Final = ("parameters", "result", "responses")
+_ORIGIN: Final = re.compile(
+    r"\*|[a-z][a-z0-9+.-]{0,30}://([a-z0-9_.-]{1,200}|\[[0-9a-f:]{2,39}\])(:\d{1,5})?"
+)
 _DEFAULT_LIMITS: Final = Limits()
 
 
@@ -33,7 +37,7 @@ _DEFAULT_LIMITS: Final = Limits()
         title="Webhook",
         category="http",
         icon="webhook",
-        search_terms=("endpoint", "api", "listener", "rest", "lookup", "openapi"),
+        search_terms=("endpoint", "api", "listener", "rest", "lookup", "openapi", "cors"),
         summary="Start an execution for each HTTP request to a path under `/in/ENVIRONMENT`.",
         fields={
             "method": Field.choice("HTTP method to accept.", METHODS, default="POST"),
@@ -98,6 +102,18 @@ _DEFAULT_LIMITS: Final = Limits()
                 default="30s",
             ),
             "rate": rate_limit.FIELD,
+            "cors": Field.texts(
+                "Origins of the web pages that may call the listener from a browser, such as "
+                "`https://shop.example.com`, or `*` for all.",
+                required=False,
+            ),
+            "slashes": Field.choice(
+                "Whether path parameters may contain a slash, sent as `%2F`. `auto` allows it in "
+                "those that `parameters` declares, unless a step could use the value in a file "
+                "path or URL.",
+                ("auto", "allow", "refuse"),
+                default="auto",
+            ),
             "via_hub": Field.boolean(
                 "On a site: also accept requests at the hub's `/sites/SITE/in/ENVIRONMENT`. The "
                 "site's setting `site.listeners` must allow the process too."
@@ -154,6 +170,7 @@ class HttpListen:
             rate_each=rate.each,
             body="" if body == "parsed" else body,
             via_hub=config.boolean("via_hub"),
+            cors=_read_origins(config.texts("cors")),
         )
 
     @property
@@ -200,6 +217,22 @@ def _declared_api(config: Config) -> "DeclaredApi":
     from molecule.connectors.http.listener._declared_api import DeclaredApi
 
     return DeclaredApi(config)
+
+
+def _read_origins(listed: Sequence[str]) -> tuple[str, ...]:
+    """Return the origins as browsers send them. Raises `InvalidConfig`."""
+    if len(listed) > http_path.ORIGINS_MAX:
+        raise InvalidConfig(f"cors: can list at most {http_path.ORIGINS_MAX} origins")
+    origins = []
+    for text in listed:
+        origin = text.lower().removesuffix("/")
+        if not _ORIGIN.fullmatch(origin):
+            raise InvalidConfig(
+                f"cors: {text} is not an origin; write a scheme and a whole host name without a "
+                "path, such as https://shop.example.com, or * for all origins"
+            )
+        origins.append(origin.removesuffix(":443" if origin.startswith("https:") else ":80"))
+    return tuple(origins)
 
 
 def _check_range(field: str, value: int, unit: str, limit: str, limits: Limits) -> None:

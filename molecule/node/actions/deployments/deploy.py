@@ -25,6 +25,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.definition.resources import stored_connections
+from molecule.model.alerting.notification_routes import failure_routes
 from molecule.model.errors import (
     ApprovalRequired,
     Conflict,
@@ -730,11 +731,13 @@ async def settings_command(
     current: bytes,
 ) -> c.Command:
     """Store an environment's settings, and return the command that replaces `current` with them."""
+    parsed = orjson.loads(settings)
     put = c.PutEnvironment(
         environment=environment,
         settings=await payloads.payload(settings),
         digest=hashlib.sha256(settings).hexdigest(),
-        drivers=required_software.drivers(orjson.loads(settings)["connections"]),
+        drivers=required_software.drivers(parsed["connections"]),
+        failure_routes=failure_routes(environment, parsed.get("routes", {})),
         actor=actor,
         unaffected=unaffected_triggers.find(state, environment, current, settings),
     )

@@ -320,3 +320,12 @@ async def test_failed_execution_is_told_by_id_and_code_without_its_texts(
     assert answer.json()["execution"] == "e1"
     assert b"1234" not in answer.content
     assert orjson.loads(answer.content)["code"] == "execution_failed"
+
+
+async def test_only_a_listed_parameter_takes_a_slash(http, node_client):
+    listener = a_listener(path="/{kind}/{order}", slash_parameters=["order"])
+    node_client.resources["listeners"] = {"items": [listener]}
+    await http.post("/in/dev/orders/INV%2F7", json=1)
+    assert b'"order":"INV/7"' in node_client.calls[-1].SerializeToString()
+    for path in ("a%2Fb/7", "a/b%2F..%2Fc", "a/%2Fb", "a/b%2F", "a/.%2Fb", "a/b%5Cc"):
+        assert (await http.post(f"/in/dev/{path}", json=1)).status_code == 400

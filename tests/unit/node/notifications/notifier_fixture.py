@@ -10,6 +10,7 @@ from prometheus_client import CollectorRegistry
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import NoLeader, OutcomeUnknown
+from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.replication.proposer import GroupResult
@@ -62,6 +63,7 @@ class Site:
             confirm=self._confirm,
             now_ms=lambda: self.wall_ms,
             metrics=NotificationMetrics(CollectorRegistry()),
+            failures=FailureMessages("https://molecule.example.com", shares_error_messages=False),
             now_s=lambda: self.now_s,
         )
 

@@ -52,6 +52,19 @@ const BASIC = typed("basic", "User and password", [
   authField("user", "User", { isRequired: true }),
   secret("credential", "Password"),
 ]);
+const SESSION = typed(
+  "session",
+  "Login with a session cookie",
+  [authField("path", "Login path", { isRequired: true, placeholder: "/login" }), ...BASIC.settings],
+  [
+    authField("format", "Login format", { schema: { enum: ["form", "json"], default: "form" } }),
+    authField("user_field", "Field for the user", { placeholder: "username" }),
+    authField("password_field", "Field for the password", { placeholder: "password" }),
+    authField("fields", "Further login fields", { schema: TEXT_MAP }),
+    authField("login_page", "Page to which an expired session leads"),
+    authField("expired_status", "Status of an expired session", { schema: { type: "integer" } }),
+  ],
+);
 const HMAC = typed(
   "hmac",
   "HMAC signature",
@@ -183,7 +196,7 @@ export function methodsOf(component: Component, values: Fields): Method[] {
   const oauth2 = oauth2Methods(type, authOf(component, values));
   if (type === "salesforce") return oauth2;
   if (type === "hubspot") return [BEARER, oauth2[0]!];
-  if (fields.base_url) return [NONE, API_KEY, BEARER, BASIC, ...oauth2, HMAC];
+  if (fields.base_url) return [NONE, API_KEY, BEARER, BASIC, ...oauth2, HMAC, SESSION];
   if (type !== "kafka") return [password({ path: ["password"], hint: "" }), ...oauth2];
   return [
     NONE,

@@ -6,6 +6,7 @@ import { useRead } from "@/api/queries";
 import { NOT_SHARED, SITE } from "@/api/site";
 import { useCan } from "@/app/session";
 import { ProcessDiagram } from "@/diagram/ProcessDiagram";
+import { FailureButton } from "@/pages/alerts/FailureDialog";
 import { useExecutions } from "@/pages/executions/execution";
 import { ExecutionTable } from "@/pages/executions/ExecutionTable";
 import { processHref } from "@/pages/executions/links";
@@ -92,6 +93,7 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
       actions={
         <>
           <UndeployButton deployment={deployment} />
+          {!SITE && <FailureButton {...{ environment, process }} />}
           <PauseButton deployment={deployment} />
           {!replicates && <RunProcessButton {...{ environment, process }} />}
           <EditButton deployment={deployment} />

@@ -1,0 +1,54 @@
+"""Word the notification of a failure for one route.
+
+Invariant: a route that a hub has deployed gets an error message only if the site shares those.
+"""
+
+from dataclasses import dataclass, replace
+from typing import Final
+from urllib.parse import quote
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.alerting.notification_routes import Route
+from molecule.model.alerting.notifications import Notification
+from molecule.node.access.site_attachment_records import MANAGED
+
+_OUTCOMES: Final = {
+    "FAILED": "failed",
+    "COMPLETED": "left dead letters",
+    "IN_DOUBT": "needs an operator to confirm a request",
+    "QUARANTINED": "was quarantined",
+    "COMPENSATION_FAILED": "could not undo its work",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class FailureMessages:
+    """The node settings that a failure's message depends on."""
+
+    public_url: str
+    shares_error_messages: bool
+
+    def word(self, state: ClusterState, route: Route, notice: Notification) -> Notification:
+        """Return a failure with its title, cause and link, and any other kind unchanged."""
+        if notice.kind != "failure":
+            return notice
+        labels = notice.labels
+        title = f"{labels['process']} {_OUTCOMES[labels['state']]}"
+        if "step" in labels:
+            title += f" at step {labels['step']}"
+        if labels["times"] != "1":
+            title += f" (the latest of {labels['times']} executions)"
+        link = f"{self.public_url}/executions/{quote(labels['execution'], safe='')}"
+        return replace(notice, title=title, text=self._cause(state, route, notice), runbook=link)
+
+    def _cause(self, state: ClusterState, route: Route, notice: Notification) -> str:
+        if notice.labels["state"] == "COMPLETED":
+            return f"Dead letters: {notice.labels['dead_letters']}"
+        code = notice.labels.get("error_code", "")
+        if not notice.text or not route.error_messages:
+            return code
+        # The hub's routes remain after the site has disconnected from it.
+        is_from_hub = state.access.get(MANAGED.name, route.environment) is not None
+        if is_from_hub and not self.shares_error_messages:
+            return f"{code} (the site's setting `site.share` withholds error messages)".strip()
+        return notice.text

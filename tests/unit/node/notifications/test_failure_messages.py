@@ -1,0 +1,105 @@
+"""A route with `failures` receives every failure of its processes, with the cause and a link."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from molecule.model.alerting.notification_routes import Route
+from molecule.node.notifications.failure_messages import FailureMessages
+from molecule.wire.v1 import commands_pb2 as wire
+from tests.unit.cluster.builders import ENVIRONMENT
+from tests.unit.node.notifications.notifier_fixture import Site, make_notification
+
+ERROR = {"error_code": "http_410", "error": "GET /patients/ada -> 410", "step": "read"}
+
+
+@pytest.fixture
+def site():
+    site = Site(alerts=[], failures=True, processes=["pull"])
+    put = wire.PutEnvironment(environment=ENVIRONMENT, digest="2", failure_routes={"ops": "pull"})
+    site.replica.say(put_environment=put)
+    site.replica.deploy("pull", gates=[wire.GatePolicy(connection="shop")])
+    site.replica.deploy("other")
+    return site
+
+
+def finish(site, name, state="FAILED", process="pull"):
+    fields = {} if state == "COMPLETED" else ERROR
+    site.replica.end(name, site.replica.start(name, process=process), state, **fields)
+
+
+async def delivered(site):
+    site.sent.clear()
+    await site.round()
+    return [notice for order in site.sent for notice in order.delivery.notices]
+
+
+async def test_later_failures_are_counted_and_survive_a_leader_change(site):
+    finish(site, "e1")
+    (first,) = await delivered(site)
+    assert (first.title, first.text) == ("pull failed at step read", ERROR["error"])
+    assert first.runbook == "https://molecule.example.com/executions/e1"
+    for name in ("e2", "e3", "e4"):
+        finish(site, name)
+    site.notifier = site.leader()
+    (second,) = await delivered(site)
+    assert second.title == "pull failed at step read (the latest of 3 executions)"
+    assert second.runbook.endswith("/e4")
+    assert (await delivered(site), site.kept) == ([], [])
+
+
+async def test_successes_dry_runs_and_other_processes_send_nothing(site):
+    finish(site, "e1", "COMPLETED")
+    finish(site, "e2", process="other")
+    fields = {"environment": ENVIRONMENT, "process": "pull", "state": "FAILED", **ERROR}
+    records = [wire.VolatileRecord(execution=f"v{n}", dry_run=n == 2, **fields) for n in (1, 2)]
+    site.replica.say(record_volatile=wire.RecordVolatile(records=records))
+    (notice,) = await delivered(site)
+    assert (notice.labels["execution"], notice.labels["times"]) == ("v1", "1")
+
+
+async def test_dead_letters_are_reported(site):
+    letter = wire.DeadLetter(document="0", payload=wire.Payload(inline=b"[]"), **ERROR)
+    site.replica.end("e1", site.replica.start("e1", process="pull"), dead_letters=[letter])
+    (notice,) = await delivered(site)
+    assert (notice.title, notice.text) == ("pull left dead letters", "Dead letters: 1")
+
+
+async def test_a_parked_execution_is_reported(site):
+    token = site.replica.start("e1", process="pull")
+    site.replica.intend("e1", token, "k1")
+    site.replica.end("e1", token, "IN_DOUBT", **ERROR)
+    assert [one.title for one in await delivered(site)] == [
+        "pull needs an operator to confirm a request at step read"
+    ]
+
+
+async def test_an_outage_of_the_processs_own_connection_is_reported(site):
+    for name in ("shop", "crm"):
+        labels = {"connection": name}
+        await site.notifier.notify(
+            make_notification(name, name="BreakerOpen", environment=ENVIRONMENT, labels=labels)
+        )
+    assert await site.round() == [["shop"]]
+
+
+@pytest.mark.parametrize(
+    ("is_from_hub", "shares", "wanted", "is_quoted"),
+    [
+        (False, False, True, True),
+        (False, True, False, False),
+        (True, False, True, False),
+        (True, True, True, True),
+    ],
+)
+def test_the_site_and_the_route_can_withhold_the_error_message(
+    site, is_from_hub, shares, wanted, is_quoted
+):
+    finish(site, "e1")
+    (pending,) = site.replica.state.controls.notices.values()
+    state = SimpleNamespace(access=SimpleNamespace(get=lambda *_: is_from_hub or None))
+    route = Route(
+        environment=ENVIRONMENT, name="ops", by="slack", connection="c", error_messages=wanted
+    )
+    notice = FailureMessages("", shares).word(state, route, pending.notice)
+    assert ("patients" in repr(notice), notice.labels["error_code"]) == (is_quoted, "http_410")
