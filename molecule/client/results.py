@@ -25,6 +25,8 @@ class Result:
     """Whether the key was already known, so that this is the original execution."""
     caught_errors: int = 0
     """The number of errors that the process handled, for example in a `catch`."""
+    source_warnings: tuple[str, ...] = ()
+    """A message for each field that the source has probably renamed or removed."""
 
     @property
     def is_active(self) -> bool:
@@ -44,6 +46,7 @@ class Result:
             value.get("idempotency_key", ""),
             value.get("repeated_key", False),
             value.get("caught_errors", 0),
+            tuple(value.get("source_warnings", ())),
         )
 
 

@@ -1,5 +1,7 @@
 """The declarations of how a component treats its step's list as a whole."""
 
+from collections.abc import Mapping
+
 
 class ListTraits:
     """Base class of the components that change one of these defaults."""
@@ -18,6 +20,10 @@ class ListTraits:
     """The result for a document depends on the earlier ones, so a redrive needs their state."""
     reads_batches: bool = False
     """The operation can read a long list in batches, through `CallContext.list_builder`."""
+    needs_date_order: bool = False
+    """The operation uses `CallContext.day_first_fields`."""
+    copied_fields: Mapping[str, str] | None = None
+    """The input field of each value that it sends unchanged. None if it sends the documents."""
 
 
 def traits_of(component: object) -> ListTraits:

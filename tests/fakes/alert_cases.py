@@ -55,6 +55,7 @@ def _voters(up: str, down: str, node: str = "n1") -> tuple[Line, ...]:
 
 _DATA: Final = {"path": "/data"}
 _ORDERS: Final = {"process": "orders"}
+_RENAMED = {**_ORDERS, "field": "cost", "new_name": "price"}
 _DEPLOYED: Final = {"environment": "prod", **_ORDERS}
 _FAILED: Final = {**_DEPLOYED, "state": "FAILED"}
 _FAILED_AT: Final = "execution_open_failure_timestamp_seconds"
@@ -504,6 +505,12 @@ CASES: Final = (
         "HubUnreachable",
         fires=(Line("hub_link_up", "1x80 0x20"),),
         quiet=(Line("hub_link_up", "1x87 0x2 1x20"),),
+    ),
+    Case(
+        "SourceFieldMissing",
+        fires=(Line("source_field_missing", "1x99", _RENAMED),),
+        quiet=(Line("source_field_missing", "1x20 0x80", _RENAMED),),
+        labels=_RENAMED,
     ),
     Case(
         "SourceGap",

@@ -18,7 +18,7 @@ const CUSTOMERS = [
   "1,Ada King,Ada@example.com,active",
 ];
 const NOT_WIDENED =
-  "Columns that you or release 0.4.0 created do not widen: " +
+  "This column does not widen automatically: " +
   "if the value is right, change the type of id in the database";
 const TOO_LARGE = 'id: value ""99999999999"" is out of range for type integer';
 const HEADER = "file,row,column,reason,id,name,email,status";

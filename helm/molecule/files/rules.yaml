@@ -811,6 +811,20 @@ groups:
         again.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteEventsMissing.md'
+  - alert: SourceFieldMissing
+    expr: max without (instance, pod) (molecule_source_field_missing) > 0
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: processes
+      product: molecule
+    annotations:
+      summary: 'The source of {{ $labels.process }} no longer sends {{ $labels.field }}. Likely new name:
+        {{ $labels.new_name }}.'
+      first: Change {{ $labels.process }} to read the new name, or list the field in `options.optional_fields`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SourceFieldMissing.md'
   - alert: SourceGap
     expr: max without (instance, pod) (molecule_trigger_gap_messages) > 0
     for: 0s

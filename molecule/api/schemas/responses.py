@@ -26,6 +26,7 @@ class ExecutionResult(OpenShape):
     documents: list[ResultDocument] | None = None
     error: ErrorText | None = None
     caught_errors: int | None = None
+    source_warnings: list[str] | None = None
 
 
 class Submitted(ExecutionResult):
@@ -50,6 +51,7 @@ class BatchResult(OpenShape):
     documents: list[ResultDocument] | None = None
     error: ErrorText | None = None
     caught_errors: int | None = None
+    source_warnings: list[str] | None = None
     problem: ProblemDocument | None = None
 
 

@@ -251,6 +251,7 @@ def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
         error = execution.get("error")
         if execution["state"] == _DONE and (count := execution.get("caught_errors")):
             error = f"completed with {output.pluralize(count, 'caught error')}"
+        error = error or "; ".join(execution.get("source_warnings", ()))
         if error:
             line = textwrap.shorten(error, _ERROR_WIDTH, placeholder=" ...")
             print(output.escape_control_characters(f"  {execution['id']}: {line}"))

@@ -12,6 +12,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, Intent
 from molecule.model.encoding import trace_context
 from molecule.model.naming import approval_ids, completion_signals, part_ids
+from molecule.model.records import field_counts
 from molecule.model.runtime.execution_states import ExecutionState
 
 
@@ -69,6 +70,8 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
             doubt["occurrence"] = intent.occurrence(state.generation.number)
     if execution.token_owner:
         view["token_owner"] = execution.token_owner
+    if progress and progress.tally and state.rules_version >= field_counts.RULES:
+        view |= field_counts.view(progress.tally)
     if progress and progress.caught_errors:
         view["caught_errors"] = progress.caught_errors
     if progress and progress.resumed_at:

@@ -22,7 +22,7 @@ from molecule.component.contract import CallContext, FailedRecord, Reply, Reques
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.http import body_errors, incremental
+from molecule.connectors.http import body_errors, incremental, web_pages
 from molecule.connectors.http.connector import Http
 from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
 from molecule.connectors.http.foreign_urls import origin
@@ -287,6 +287,7 @@ class HttpPaginate:
             )
         body = await parse_body_async(received, response_headers)
         warning = await self._errors.check(client, request, response, body)
+        web_pages.refuse(received)
         items = await self._extract_items(body, names)
         if warning and not items:  # Ending the list here would lose its other pages.
             await replace(self._errors, only_warns=False).check(client, request, response, body)

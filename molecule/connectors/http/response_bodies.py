@@ -5,6 +5,7 @@ import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.connectors.http import web_pages
 from molecule.connectors.http.content_types import ContentType
 from molecule.expression.expression import data_error
 from molecule.formats.bodies import decode_body, format_of
@@ -27,6 +28,8 @@ def parse_body(
         return None
     declared = ContentType.parse(headers.get("content-type", ""))
     if format_ == "json" or (format_ == "auto" and declared.is_json):
+        if strict:
+            web_pages.refuse(content)
         return _parse_json(content, declared, strict=strict)
     if format_ == "text" or (format_ == "auto" and declared.media_type.startswith("text/")):
         return decode_text(content, declared, strict=strict)

@@ -63,7 +63,7 @@ from molecule.model.encoding.row_batches import Rows
         ),
     ),
 )
-class SqlExecute:
+class SqlExecute(time_rules.DateOrderTraits):
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
     session_state = "writes"
@@ -72,6 +72,7 @@ class SqlExecute:
 
     def __init__(self, config: Config) -> None:
         self.time_rules = TimeRules.of(config)
+        self.declare_dates(config, "parameters")
         self._statement = Statement(config)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(

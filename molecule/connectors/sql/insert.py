@@ -78,7 +78,7 @@ if TYPE_CHECKING:
         ),
     ),
 )
-class SqlInsert:
+class SqlInsert(time_rules.DateOrderTraits):
     """Inserts rows. Its effect is `once` by default, as a retry would duplicate them."""
 
     session_state = "generates"
@@ -86,13 +86,13 @@ class SqlInsert:
 
     def __init__(self, config: Config) -> None:
         self.time_rules = TimeRules.of(config)
+        self.declare_dates(config, "values")
         self._target = TargetTable.of(config)
         self._returning = tuple(
             check_column_name(name, "returning")
             for name in dict.fromkeys(config.texts("returning"))
         )
         self._source = RowSource(config, has_match=False)
-        self.mapped_fields = self._source.mapped_fields
         self.writes = declared_writes.of_table(WriteKind.APPEND, self._target.name)
         self._exactly_once = config.boolean("exactly_once")
         self._action = writing.BatchAction(self._target, self._exactly_once)

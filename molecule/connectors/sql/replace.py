@@ -16,7 +16,6 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
@@ -92,7 +91,7 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class SqlReplace(ListTraits):
+class SqlReplace(time_rules.DateOrderTraits):
     """Writes all documents of the step with one commit."""
 
     effect = Effect.IDEMPOTENT
@@ -104,12 +103,13 @@ class SqlReplace(ListTraits):
         self.time_rules = TimeRules.of(config)
         self._target = TargetTable.of(config)
         self._source = source = ReplacingRows(config)
+        if not source.has_children:
+            self.declare_dates(config, "values")
         if source.has_children and config.has("if_empty"):
             raise InvalidConfig(
                 "if_empty: does not apply to `children`; use `when` to skip a parent without any"
             )
         self._if_empty = config.optional_text("if_empty") or ("clear" if source.where else "fail")
-        self.mapped_fields = source.mapped_fields
         self.needs_all_rows = not source.has_children
         self.writes = declared_writes.of_replacement(
             self._target.name, tuple(source.where) if source.has_children else ()

@@ -46,7 +46,6 @@ class ReplacingRows:
             config, has_match=False, field="children" if self.has_children else "values"
         )
         self._parents = RowSource(config, has_match=False, field="where")
-        self.mapped_fields = self._rows.mapped_fields
 
     def of_document(self, document: Document, context: StepContext) -> DocumentRows:
         """Return a document's rows, with the columns of `where`. Raises a data error."""

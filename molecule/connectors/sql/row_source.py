@@ -33,7 +33,6 @@ class RowSource:
             self._expression = config.expression(field)
         elif config.has(field):
             self._values = config.expressions(field)
-        self.mapped_fields = self._values.required_fields if self._values else ()
         if has_match and not self.match:
             raise InvalidConfig("match: must name at least one column")
         if self._values and not set(self.match) <= set(self._as_in_match(dict(self._values.items))):

@@ -8,11 +8,12 @@ import re
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar
 
 from molecule.component.config import Config
-from molecule.component.contract import Reply
+from molecule.component.contract import CallContext, Reply
+from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Field
 from molecule.expression.expression import data_error
 from molecule.model.encoding.columns import Column
@@ -47,10 +48,24 @@ class TimeRules:
 
     ambiguous_dates: str
     time_offsets: str
+    is_swapped: Callable[[str], bool] = lambda _: False
+    """Whether a field of the current call is written day first, and would be read month first."""
 
     @classmethod
     def of(cls, config: Config) -> Self:
         return cls(config.text("ambiguous_dates"), config.text("time_offsets"))
+
+
+class DateOrderTraits(ListTraits):
+    """Base class of the writes that refuse a date which their list shows would be swapped."""
+
+    def declare_dates(self, config: Config, setting: str) -> None:
+        """Set the traits, given the setting that maps the document to the values that are sent."""
+        is_computed = config.is_one_expression(setting)
+        self.needs_date_order = config.text("ambiguous_dates") == "warn" and not is_computed
+        if self.needs_date_order and config.has(setting):
+            sources = config.expressions(setting).items.items()
+            self.copied_fields = {name: one.source.strip().strip("`") for name, one in sources}
 
 
 class _HasRules(Protocol):
@@ -73,7 +88,10 @@ def with_time_rules(
     @wraps(perform)
     async def follow(step: _Step, /, *args: _Arguments.args, **kwargs: _Arguments.kwargs) -> Reply:
         warnings: set[str] = set()
-        rules_token, warnings_token = _RULES.set(step.time_rules), _WARNINGS.set(warnings)
+        rules, call = step.time_rules, args[-1]
+        if isinstance(call, CallContext) and call.day_first_fields:
+            rules = replace(rules, is_swapped=partial(_is_swapped, args[0], call))
+        rules_token, warnings_token = _RULES.set(rules), _WARNINGS.set(warnings)
         try:
             reply = await perform(step, *args, **kwargs)
         finally:
@@ -84,6 +102,11 @@ def with_time_rules(
         return replace(reply, detail="; ".join(filter(None, (reply.detail, *sorted(warnings)))))
 
     return follow
+
+
+def _is_swapped(client: Any, call: CallContext, name: str) -> bool:
+    is_day_first = name.casefold() in map(str.casefold, call.day_first_fields)
+    return is_day_first and bool(client.dialect.reads_month_first)
 
 
 def warn(warning: str) -> None:
@@ -131,5 +154,11 @@ def check_date(name: str, text: str) -> None:
     )
     if _RULES.get().ambiguous_dates == "fail":
         message = f"{name}: the date {date!r} can be read in two ways; {fix}"
+        raise data_error(message, field=name, cause=FailureCause.BAD_DATE)
+    if _RULES.get().is_swapped(name):
+        message = (
+            f"{name}: other rows have the day first, but the database would read {date!r} month "
+            f"first; {fix}"
+        )
         raise data_error(message, field=name, cause=FailureCause.BAD_DATE)
     warn(f"warning: {name} has a date that can be read in two ways; {fix}")

@@ -62,7 +62,7 @@ from molecule.model.encoding.row_batches import Rows
         ),
     ),
 )
-class SqlUpsert:
+class SqlUpsert(time_rules.DateOrderTraits):
     """Updates or inserts rows under a lock, so concurrent writers never insert duplicates."""
 
     session_state = "generates"
@@ -72,8 +72,8 @@ class SqlUpsert:
 
     def __init__(self, config: Config) -> None:
         self.time_rules = TimeRules.of(config)
+        self.declare_dates(config, "values")
         self._source = RowSource(config)
-        self.mapped_fields = self._source.mapped_fields
         self._target = TargetTable.of(config, self._source.match)
         self.writes = declared_writes.of_table(
             WriteKind.OVERWRITE, self._target.name, self._source.match

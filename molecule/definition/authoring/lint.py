@@ -13,6 +13,7 @@ from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.authoring import (
+    bare_variables,
     combined_files,
     hardcoded_secrets,
     list_mistakes,
@@ -106,6 +107,8 @@ def lint_parsed(
         *_suggest_if_grown(read.definitions.values(), roots),
         *_suggest_newer_defaults(read.definitions.values()),
     ]
+    for definition in read.definitions.values():
+        suggestions += bare_variables.advisories(definition, roots[definition.file])
     with_schemas = {each.file for each in read.definitions.values() if each.schemas}
     other_warnings: list[Finding] = []
     for finding in warnings:

@@ -231,6 +231,17 @@ _OPTIONS: Final[dict[str, Schema]] = {
         "hold_key",
         doc="Whether a dead letter blocks later executions with the same concurrency key.",
     ),
+    "missing_fields": _enum_schema(
+        "warn",
+        "fail",
+        "allow",
+        doc="How to treat a load whose records all lack a field that the process reads.",
+    ),
+    "optional_fields": {
+        "type": "array",
+        "items": {"type": "string"},
+        "description": "Source fields that every record may lack, such as `customer.fax`.",
+    },
     "max_failed": {
         "type": ["integer", "string"],
         "description": (
@@ -274,7 +285,8 @@ def process_schema(registry: Registry) -> Schema:
         ),
         "variables": {
             "type": "object",
-            "description": "The execution's variables by name, read as `$variables.NAME`.",
+            "description": "The execution's variables by name, read as `$variables.NAME`, or in "
+            "text as `${$variables.NAME}`.",
             "additionalProperties": _object_schema(
                 {
                     "initial": {"description": "The value until a step sets another."},

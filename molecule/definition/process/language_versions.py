@@ -110,6 +110,14 @@ def _may_use_pool(process: YamlNode) -> bool:
     )
 
 
+def _may_load(process: YamlNode) -> bool:
+    """Return whether the process may read records from another system or from a file's content."""
+    return any(
+        _text(part, "type") in ("call", "xml.split") or part.items.keys() & {"connection", "format"}
+        for part in (process.items.get("trigger", process), *_steps_in(process))
+    )
+
+
 DEFAULTS: Final[tuple[Default, ...]] = (
     Default(
         owner="step",
@@ -355,6 +363,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `connection`, a call waits for a full pool instead of opening another "
         "session, and most queries do not keep their session for later steps.",
         applies=_may_use_pool,
+    ),
+    Default(
+        owner="options",
+        path="missing_fields",
+        version_1="warn",
+        version_2="fail",
+        release_0_5="warn",
+        effect="With `fail`, a load stops before it writes if all its records lack a field that "
+        "the process reads.",
+        applies=_may_load,
     ),
 )
 

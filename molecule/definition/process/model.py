@@ -17,6 +17,7 @@ from molecule.component.list_traits import ListTraits
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
+from molecule.definition.process.field_checks import FieldChecks
 from molecule.definition.process.language_versions import VersionedSetting
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schemas.json_schema import Schema
@@ -272,6 +273,9 @@ class Options:
     """How long an execution without a waiting caller waits for an unreachable target."""
     pool_scope: str = field(default="connection", kw_only=True)
     """With `process`, other processes take neither its concurrency nor its session state."""
+    missing_fields: str = field(default="warn", kw_only=True)
+    """How to treat a load whose records all lack a field that the process reads."""
+    optional_fields: tuple[str, ...] = field(default=(), kw_only=True)
     dedup_window_ms: int = 0
     retain_ms: int = 0
     """How long a finished execution is fully retained; 0 uses the cluster's default."""
@@ -503,6 +507,7 @@ class ProcessDefinition:
     rereads: RereadPlan = field(default_factory=RereadPlan)
     flow: RecordFlow = field(default_factory=RecordFlow)
     progress: ProgressPlan = field(default_factory=ProgressPlan)
+    field_checks: FieldChecks = field(default_factory=FieldChecks, init=False, compare=False)
     row_shape: RowShape | None = field(default=None, kw_only=True)
     versioned_settings: tuple[VersionedSetting, ...] = ()
     """The settings whose defaults depend on the language version, also in called processes."""

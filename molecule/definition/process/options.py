@@ -16,6 +16,7 @@ _FAILOVER: Final = ("resume", "restart", "hold", "fail")
 _DURABILITY: Final = ("durable", "volatile")
 _ISOLATION: Final = ("shared", "process")
 _POOL_SCOPE: Final = ("connection", "process")
+_MISSING_FIELDS: Final = ("warn", "fail", "allow")
 OPTION_NAMES: Final = (
     "failover",
     "hold_for",
@@ -36,6 +37,8 @@ OPTION_NAMES: Final = (
     "crash_budget",
     "on_dead_letter",
     "max_failed",
+    "missing_fields",
+    "optional_fields",
     "track",
     "durability",
 )
@@ -103,6 +106,8 @@ class _OptionsParser:
             deadline=self._deadline(),
             crash_budget=self._integer("crash_budget", 3, 1, _CRASH_BUDGET_MAX),
             max_failed=self._max_failed(),
+            missing_fields=self._choice("missing_fields", _MISSING_FIELDS),
+            optional_fields=self._texts("optional_fields"),
             track=self._track(),
             durability=self._choice("durability", _DURABILITY),
         )
@@ -113,6 +118,10 @@ class _OptionsParser:
         if field_node is None:
             return choices[0]
         return self.reader.choice(field_node, f"options.{name}", choices) or choices[0]
+
+    def _texts(self, name: str) -> tuple[str, ...]:
+        field_node = self.items.get(name)
+        return (self.reader.texts(field_node, f"options.{name}") or ()) if field_node else ()
 
     def _flag(self, name: str) -> bool:
         field_node = self.items.get(name)

@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Final
 
 from molecule.component.contract import Request
-from molecule.definition.process.model import StepNode
+from molecule.definition.process.model import MaxFailed, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
 from molecule.engine.flow import compensation, step_accounting, undelivered_rows
@@ -305,7 +305,11 @@ def _too_many_failed(run: Run, allowed: int) -> Failure:
     """Return the `max_failed` failure, with the first failed document's error as its cause."""
     count, cause = run.documents_failed, run.first_failure
     documents = "1 document" if count == 1 else f"{count} documents"
-    message = f"{documents} failed, but max_failed allows only {allowed}"
+    message = f"{documents} failed"
+    if run.process.definition.options.max_failed != MaxFailed():
+        message += f", but max_failed allows only {allowed}"
+    elif cause is not None and count == 1:
+        return Failure(ErrorClass.DATA, "max_failed", f"{message} {cause.describe()}", cause.step)
     if cause is None:  # A checkpoint of release 0.2.0 has only the count.
         return Failure(ErrorClass.DATA, "max_failed", message)
     message += f"; {'it' if count == 1 else 'the first'} failed {cause.describe()}"

@@ -63,6 +63,8 @@ def encode(
         tree["joint"] = joint.value if isinstance(joint, Joint) else joint.to_dict()
     if frame.is_guarded:
         tree["guarded"] = True
+    if frame.day_first_fields:
+        tree["day_first"] = list(frame.day_first_fields)
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -112,6 +114,7 @@ def restore(
     frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None
     frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
     frame.verify_tries = dict(tree.get("verify_tries", ()))
+    frame.day_first_fields = tuple(tree.get("day_first", ()))
     frame.due_ms = tree.get("due", 0)
     frame.started = tree.get("executions", {})
     frame.held_at = tree.get("held_at", "")

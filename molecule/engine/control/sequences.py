@@ -12,6 +12,7 @@ from functools import partial
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.accounting import entries
 from molecule.engine.batches import windows, writes
 from molecule.engine.control import blocks, declared_responses, pure_steps, streaming, unpacking
 from molecule.engine.flow import (
@@ -30,6 +31,7 @@ from molecule.engine.flow import (
     variable_access,
     whole_list_operations,
 )
+from molecule.engine.lists import date_order
 from molecule.engine.operations import (
     effects,
     joint_writes,
@@ -101,8 +103,10 @@ def advance(run: Run, sequence: Sequence) -> None:
     if run.held.reasons and undelivered_rows.is_held_bookmark(run, node):
         _bypass(run, sequence, node)
         return
-    if mapped := getattr(node.component, "mapped_fields", ()):
-        run.warnings[node.path] = missing_fields.warning(mapped, sequence.documents, run.lists)
+    check = missing_fields.checks_of(run.process.definition).get(node.path)
+    if check is not None and (failure := missing_fields.check_input(run, sequence, check)):
+        run.fail_step(sequence, failure)
+        return
     if run.process.definition.retries_bodies:
         if failure := body_retries.check_combined_list(run, sequence, node):
             run.fail_step(sequence, failure)
@@ -122,6 +126,11 @@ def advance(run: Run, sequence: Sequence) -> None:
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
         operation.batching = writes.batching_for(run, sequence, node)
         operation.joint = joint_writes.initial_state(run, node)
+        if node.traits.needs_date_order and node.when is None and sequence.count > 1:
+            parts = partial(entries.parts, run, sequence.documents.items)
+            operation.day_first_fields = tuple(
+                date_order.day_first(parts, node.traits.copied_fields)
+            )
         restored_writes.guard(run, operation)
         request_accounting.count(run, operation, "received", sequence.count)
         effects.proceed(run, operation)

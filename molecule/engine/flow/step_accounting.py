@@ -13,6 +13,7 @@ from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
 from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
+from molecule.model.records import field_counts
 from molecule.model.records.journal import Kind
 from molecule.model.records.tally import Role
 
@@ -33,7 +34,9 @@ def start_again(run: Run) -> None:
     """Reset the counts for a resume, which takes over only the unfinished documents."""
     ledger = run.ledger
     has_read = any("produced" in counts for counts in ledger.counts.values())
-    ledger.counts, ledger.inputs, ledger.is_interrupted = {}, 0, 0
+    kept = ((step, field_counts.kept_for_resume(own)) for step, own in ledger.counts.items())
+    ledger.counts = {step: own for step, own in kept if own}
+    ledger.inputs = ledger.is_interrupted = 0
     ledger.mode = "load" if ledger.mode == "load" and not has_read else "redrive"
     for sequence in walk(run.roots[0]):
         match frame := sequence.inner:

@@ -254,6 +254,7 @@ def perform(run: Run, frame: Effects) -> None:
             joint=joint_writes.describe(run, frame, request),
             upcoming_keys=keys or (),
             waits_for_target=frame.waits_for_target,
+            day_first_fields=frame.day_first_fields,
         ),
     )
 

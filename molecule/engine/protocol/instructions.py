@@ -340,6 +340,7 @@ class PerformRequest:
     """The effect keys of `upcoming`, if they are writes."""
     waits_for_target: bool = False
     """Whether an outage delays the request; see `operations/outages.py`."""
+    day_first_fields: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)

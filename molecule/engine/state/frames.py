@@ -231,6 +231,8 @@ class Effects:
     """The cluster time before which the current request must not be sent; 0 for no delay."""
     held_by: WaitReason = WaitReason.RETRY
     """The reason why the current request is delayed."""
+    day_first_fields: tuple[str, ...] = field(default=(), kw_only=True)
+    """See `CallContext.day_first_fields`."""
     waits_for_target: bool = field(default=False, kw_only=True)
     """Whether the latest try was allowed to wait for an unreachable target."""
     held_at: str = ""

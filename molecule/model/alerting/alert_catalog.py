@@ -692,6 +692,15 @@ _TICKETS: Final = (
         "Find out whether {site} was restored or replaced, and send the lost documents again.",
     ),
     Alert(
+        "SourceFieldMissing",
+        "ticket",
+        "processes",
+        0,
+        Threshold("molecule_source_field_missing", 0),
+        "The source of {process} no longer sends {field}. Likely new name: {new_name}.",
+        "Change {process} to read the new name, or list the field in `options.optional_fields`.",
+    ),
+    Alert(
         "SourceGap",
         "ticket",
         "processes",

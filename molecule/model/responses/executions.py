@@ -7,6 +7,7 @@ from typing_extensions import TypedDict
 from molecule.model.responses.sensitivity import (
     BusinessKey,
     DestinationHost,
+    Diagnostic,
     DocumentId,
     EffectKey,
     ErrorCode,
@@ -110,6 +111,8 @@ class Execution(ExecutionHead):
     `durability` is `volatile`, it was sampled and recorded after it finished; other volatile
     executions are not recorded. `sent_to` is present once it has sent a request to another system.
     `caught_errors` is present once the process has handled an error and continued.
+    `missing_fields` lists the fields that a step read and no record had. `source_warnings`
+    describes those that the source has probably renamed or removed.
     `resumed_at` is present if it continues a failed execution at that step.
     `serial` orders the executions that were accepted in one millisecond. A repair names the failed
     execution in `repair_of`, and the writes that it leaves out in `skipped`. A failure that is no
@@ -146,6 +149,8 @@ class Execution(ExecutionHead):
     dead_letters: Metadata[int]
     documents_failed: Metadata[int]
     caught_errors: NotRequired[Metadata[int | None]]
+    missing_fields: NotRequired[Metadata[list[str]]]
+    source_warnings: NotRequired[Diagnostic[list[str]]]
     token_owner: NotRequired[Metadata[str | None]]
     crashes: Metadata[int]
     runs_alone: NotRequired[Metadata[bool | None]]

@@ -35,6 +35,7 @@ class FailureCause(StrEnum):
     NOT_TLS = "not_tls"
     UNTRUSTED = "untrusted"
     REDIRECT = "redirect"
+    WEB_PAGE = "web_page"
 
 
 def cause_of(error: StepError) -> FailureCause | None:

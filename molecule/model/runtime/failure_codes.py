@@ -149,6 +149,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "more documents failed than the process's `max_failed` allows",
         "inspect the execution's dead letters; each has its own error",
     ),
+    "missing_field": (
+        "no record of a load has a field that the process reads",
+        "use the field's new name, or list the field in `options.optional_fields`",
+    ),
     "not_kept": (
         "a step reads `$parent`, a variable or a cache that a dead letter or `collect` lacks",
         "resubmit the original input, or copy the required values into the document",

@@ -16,7 +16,7 @@ from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.service import LeaderService
-from molecule.node.monitoring import recent_failures
+from molecule.node.monitoring import recent_failures, source_changes
 from molecule.node.monitoring.alert_evaluator import AlertEvaluator
 from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector
 from molecule.node.monitoring.conservation_check import ConservationCheck
@@ -74,6 +74,13 @@ class Monitors:
             lambda: replica.state,
             page_size_max=config.limits.page_size_max,
         )
+        self._track_sources = partial(
+            source_changes.run,
+            metrics,
+            store,
+            lambda: replica.state,
+            page_size_max=config.limits.page_size_max,
+        )
         metrics.processes.pids = agent.pids
         packages = StoredPackages(state=lambda: replica.state, store=store, payloads=payloads)
         self._cluster_metrics = ClusterMetricsCollector(
@@ -105,6 +112,7 @@ class Monitors:
         """Run all monitors until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._track_failures())
+            group.create_task(self._track_sources())
             group.create_task(self._node_metrics.run())
             group.create_task(self._cluster_metrics.run())
             group.create_task(self._health.run())

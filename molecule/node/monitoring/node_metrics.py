@@ -22,7 +22,7 @@ from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.scheduling_reasons import OWNER_LOST
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import boottime_us
-from molecule.node.monitoring import recent_failures
+from molecule.node.monitoring import recent_failures, source_changes
 from molecule.node.replication.replica import Replica
 from molecule.telemetry import logs
 from molecule.telemetry.cpu_wait import CpuWaitCounter
@@ -162,6 +162,7 @@ class NodeMetricsCollector:
             if len(self._replica.state.deployments) <= _REGISTERED_AT_ONCE:
                 self._register_deployments()
         recent_failures.record(metrics, changes.history)
+        source_changes.record(metrics, changes.history)
         stale = self._replica.state.totals["late_words"]
         if not self._leads():
             self._stale_commands = stale

@@ -13,6 +13,7 @@ from molecule.model.operations.executions import EXPLAIN_EXECUTION
 from molecule.model.operations.replications import GET_REPLICATION
 from molecule.model.operations.tables_queues_triggers import GET_TRIGGER
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.replicated_tables import Phase
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import Read, View, handles_read
 from molecule.storage.row_types import HistoryQuery
@@ -29,12 +30,19 @@ class ReplicationQueries:
     async def _replication(self, name: str, _query: Mapping[str, str]) -> View:
         replication = replication_views.find(self._state(), name)
         trigger = await self._read(GET_TRIGGER, name, {})
+        error = trigger["last_error"] if trigger["failures"] else ""
+        tables = [await self._table(each) for each in replication.tables.values()]
+        if error:  # A table's phase records only its last execution.
+            stalled = {"state": "waiting", "note": "no changes arrive while the trigger fails"}
+            tables = [
+                {**one, **stalled} if one["state"] == Phase.REPLICATING else one for one in tables
+            ]
         return {
             "environment": trigger["environment"],
             "process": trigger["process"],
             "trigger_state": trigger["state"],
-            "trigger_error": trigger["last_error"] if trigger["failures"] else "",
-            "tables": [await self._table(each) for each in replication.tables.values()],
+            "trigger_error": error,
+            "tables": tables,
         }
 
     async def _table(self, progress: TableProgress) -> View:

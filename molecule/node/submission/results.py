@@ -6,6 +6,7 @@ import orjson
 
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.model.errors import MoleculeError, Overloaded, Unavailable
+from molecule.model.records import field_counts
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.replication import rejections
 from molecule.wire.v1 import commands_pb2 as c
@@ -49,6 +50,8 @@ class SubmissionResult:
                 result.state = ExecutionState.COMPLETED.value
                 result.result, result.caught_errors = end.result.inline or b"[]", end.caught_errors
                 result.has_dead_letters = bool(end.dead_letters)
+                if field_counts.missing_fields(end.tally):
+                    result.source_warnings.extend(field_counts.warnings(end.tally))
                 if listens and end.HasField("answer"):
                     result.answer.CopyFrom(end.answer)
 

@@ -21,6 +21,7 @@ from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import DeadlineExceeded, InvalidInput, MoleculeError, Unavailable
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
+from molecule.model.records import field_counts
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -409,6 +410,7 @@ def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.Sub
         error_code=report.error_code,
         error=report.error,
         caught_errors=report.caught_errors,
+        source_warnings=field_counts.warnings(report.tally),
         volatile=True,
     )
     if report.HasField("answer"):

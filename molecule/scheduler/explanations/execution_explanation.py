@@ -417,6 +417,9 @@ def _explain_completion(
         text += f", in step {facts['step']}"
     if facts.get("error") or facts.get("error_code"):
         text += f" ({' '.join(filter(None, (facts.get('error_code'), facts.get('error'))))})"
+    if view.get("missing_fields") and facts.get("error_code") != "missing_field":
+        warnings = "".join(f"; warning: {one}" for one in view.get("source_warnings", ()))
+        text += warnings or f"; the input had no {', '.join(view['missing_fields'])}"
     if view.get("repaired"):
         successor = view.get("repaired_by")
         text += f"; repaired by {successor}" if successor else "; the failure is closed"

@@ -21,6 +21,13 @@ FIXES: Final[Mapping[str, tuple[NextStepKind, str]]] = {
             "{step}. An insert or upsert creates it with `create: true`."
         ),
     ),
+    Cause.WEB_PAGE: (
+        "connection",
+        (
+            "The target sent a web page instead of data. If it is under maintenance, retry later. "
+            "Otherwise check the address of {connection}, and how it signs in."
+        ),
+    ),
     Cause.MISSING_COLUMN: (
         "step",
         (

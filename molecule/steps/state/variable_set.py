@@ -18,7 +18,8 @@ from molecule.model.document import Document
         title="Set variables",
         icon="braces",
         search_terms=("counter", "process property", "global", "watermark"),
-        summary="Set variables that all later steps of the execution read as `$variables.NAME`.",
+        summary="Set variables that later steps read as `$variables.NAME`, or in text as "
+        "`${$variables.NAME}`.",
         fields={
             "set": Field.mapping(
                 "Variable names mapped to expressions, evaluated in order for each document. An "

@@ -1,7 +1,6 @@
 """The `map` step: transform each document with expressions."""
 
 from collections.abc import Iterator, Sequence
-from functools import cached_property
 from itertools import islice
 from typing import Any, Final
 
@@ -108,13 +107,6 @@ class Map:
                 self.output_types.require_mapped(self._fields)
         self.fails_alone = self._conforms = self._schema is not None or bool(types)
         self._reshapes = bool(self._nesting or self._flatten)
-
-    @cached_property
-    def mapped_fields(self) -> tuple[str, ...]:
-        """The input fields that must exist. Builds and triggers do not pay for this analysis."""
-        if self._whole is not None:
-            return self._whole.usage.required
-        return self._fields.required_fields if self._fields and not self._nesting else ()
 
     @property
     def field_changes(self) -> FieldChanges | None:

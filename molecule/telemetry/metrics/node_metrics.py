@@ -6,6 +6,7 @@ Names follow Prometheus conventions: base units, `_total` for counters and no id
 """
 
 import time
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Final
 
@@ -13,6 +14,7 @@ from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
 
 from molecule.config import Limits
 from molecule.model.alerting import deadline
+from molecule.model.alerting.field_history import FieldHistory
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.scheduling_reasons import OWNER_LOST
 from molecule.telemetry.metrics import compact_set, exposition
@@ -194,6 +196,14 @@ class NodeMetrics:
             "molecule_records_unexplained",
             "Records that the balances of today and yesterday (UTC) cannot account for.",
             PROCESS,
+            registry=registry,
+        )
+        self.field_histories = defaultdict[tuple[str, str], FieldHistory](FieldHistory)
+        """The missing fields by process, which `source_changes.py` records and publishes."""
+        self.source_field_missing = SnapshotGauge(
+            "molecule_source_field_missing",
+            "1 for a field that a process reads and that its source no longer sends.",
+            (*PROCESS, "field", "new_name"),
             registry=registry,
         )
         self.audit_chain_breaks = Counter(

@@ -303,6 +303,7 @@ class SubmitResult(_message.Message):
     IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
     VOLATILE_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    SOURCE_WARNINGS_FIELD_NUMBER: _builtins.int
     HAS_DEAD_LETTERS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     """Empty if the submission was rejected."""
@@ -333,6 +334,10 @@ class SubmitResult(_message.Message):
     def answer(self) -> _commands_pb2.HttpAnswer:
         """Response of the `respond` step, for a listener's caller."""
 
+    @_builtins.property
+    def source_warnings(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Fields that the source has probably renamed or removed."""
+
     def __init__(
         self,
         *,
@@ -352,11 +357,12 @@ class SubmitResult(_message.Message):
         idempotency_key: _builtins.str = ...,
         volatile: _builtins.bool = ...,
         caught_errors: _builtins.int = ...,
+        source_warnings: _abc.Iterable[_builtins.str] | None = ...,
         has_dead_letters: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "execution", b"execution", "has_dead_letters", b"has_dead_letters", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "execution", b"execution", "has_dead_letters", b"has_dead_letters", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "source_warnings", b"source_warnings", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -172,3 +172,35 @@ async def test_version_1_hashes_and_signs_mapped_bytes_as_text(
     assert results == [(hashlib.sha256(content).hexdigest(), mac)] * count
     warned = [one for one in load.node.timeline if "`mapped_binary`" in one.detail]
     assert len(warned) == (2 if content == b"YWJj" else 0)
+
+
+@pytest.mark.parametrize(("step", "count"), [(INSERT, 1), (UPSERT, 1_100), (EXECUTE, 1)])
+async def test_version_1_does_not_swap_the_dates_of_a_day_first_column(server, step, count):
+    clear = ["2027-03-02"] * count
+    values = ["01.03.2027", *clear, "25.03.2027"]
+    assert (await written(server, 1, f"{step}, on_error: drop", "date", values))[0] == clear
+
+
+async def test_version_1_keeps_month_first_dates_beside_a_bad_one(server):
+    values = ["01/03/2027", "25/03/2027", "03/25/2027"]
+    stored, _, _ = await written(server, 1, f"{UPSERT}, on_error: drop", "date", values)
+    assert stored == ["2027-01-03", "2027-03-25"]
+
+
+async def test_version_1_keeps_day_first_dates_on_a_day_first_server(server):
+    await server.run("ALTER SYSTEM SET DateStyle = 'ISO, DMY'", "SELECT pg_reload_conf()")
+    try:
+        stored, _, _ = await written(server, 1, UPSERT, "date", ["01.03.2027", "25.03.2027"])
+    finally:
+        await server.run("ALTER SYSTEM RESET DateStyle", "SELECT pg_reload_conf()")
+    assert stored == ["2027-03-01", "2027-03-25"]
+
+
+@pytest.mark.parametrize(("language", "expected"), [(1, [(1, None)]), (2, [])])
+async def test_only_version_1_writes_rows_that_lack_a_mapped_column(server, language, expected):
+    await server.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id int PRIMARY KEY, v int)")
+    read = "{id: r, type: sql.query, connection: db, statement: 'SELECT 1 AS id, 9 AS price'}"
+    write = f"{{id: w, connection: db, type: {UPSERT}, values: {{id: id, v: cost}}}}"
+    load = Load(f"steps: [{read}, {write}]", {"db": ("sql", server.settings())}, language=language)
+    assert "`price`" in (await load.outcome()).error + load.warnings
+    assert list(map(tuple, (await server.run("SELECT * FROM t"))[0])) == expected

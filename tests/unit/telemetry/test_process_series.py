@@ -47,6 +47,7 @@ def fail_in_every_way(metrics: NodeMetrics, process: str) -> None:
     metrics.execution_failed(name, "e1", at_ms=1)
     metrics.open_failure.replace({name: time.time()})
     metrics.records_unexplained.replace({name: 1})
+    metrics.source_field_missing.replace({(*name, "cost", "price"): 1})
     metrics.dead_letters(name, 1)
     metrics.deadline_breached(name, "late")
     metrics.triggers.moved(name)
@@ -120,6 +121,7 @@ def test_a_removed_process_leaves_no_series_and_frees_its_name() -> None:
     metrics.cluster.update(ClusterGauges())
     metrics.open_failure.replace({})
     metrics.records_unexplained.replace({})
+    metrics.source_field_missing.replace({})
     for is_exported in (True, False):
         metrics.sweep({("prod", "new")}, now_ms=10**9)
         assert bool(series(metrics, "old")) is is_exported

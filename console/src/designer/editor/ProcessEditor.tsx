@@ -7,6 +7,8 @@ import type { DiagramProps } from "@/diagram/ProcessDiagram";
 import { FailureDialog } from "@/pages/alerts/FailureDialog";
 import { parseProcess, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
+import { columnProblems, withSourceColumns } from "../columns/columnProblems";
+import { useDatabase } from "../columns/useDatabase";
 import { useSamples } from "../samples/SampleProvider";
 import { shortcutOf } from "./actions";
 import type { PaletteRequest } from "./actions";
@@ -82,18 +84,24 @@ export function ProcessEditor(props: ProcessEditorProps) {
     `processes/${snapshot.process.name || "process"}.yaml`;
   const vocabulary = useVocabulary(environment, files);
   const catalog = vocabulary?.catalog;
-  const { documents, stepInputs, trigger } = useSamples();
+  const samples = useSamples();
+  const { documents, stepInputs, trigger } = samples;
   const hasData =
     !!props.hasResponses || documents.length > 0 || Object.keys(stepInputs ?? {}).length > 0;
   const linted = useLint(snapshot.text, file, environment, files);
+  const checked = useMemo(() => parseProcess(linted.text ?? ""), [linted.text]);
+  const database = useDatabase(samples, checked, "cached");
   const lint = useMemo(() => {
-    if (!catalog || !stepInputs || !hasData || linted.text === undefined) return linted;
+    if (!catalog || linted.text === undefined) return linted;
+    const sampled = (hasData && stepInputs) || {};
+    const inputs = withSourceColumns(checked, database, sampled);
     const reported = new Set(linted.problems.map(({ keyPath }) => String(keyPath)));
-    const missing = missingFields(parseProcess(linted.text), catalog, stepInputs, trigger).filter(
-      ({ keyPath }) => !reported.has(String(keyPath)),
-    );
-    return { ...linted, problems: [...linted.problems, ...missing] };
-  }, [linted, catalog, stepInputs, trigger, hasData]);
+    const own = [
+      ...missingFields(checked, catalog, inputs, trigger),
+      ...columnProblems(checked, database, sampled),
+    ].filter(({ keyPath }) => !reported.has(String(keyPath)));
+    return { ...linted, problems: [...linted.problems, ...own] };
+  }, [linted, checked, database, catalog, stepInputs, trigger, hasData]);
   const cardProblems = useMemo(() => byCard(lint.problems), [lint]);
   const shared = { snapshot, isReadOnly, editing: { store, open: setRequest } };
 

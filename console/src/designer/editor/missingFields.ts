@@ -51,7 +51,10 @@ function mayHave(value: unknown, path: Path): boolean {
 
 /** `$trigger` is checked only if the sample came from a real trigger. */
 function missingVariable(expression: string, input: readonly SampleDocument[], trigger: unknown) {
-  const variables = { $trigger: trigger ?? [], $properties: input.map((each) => each.properties) };
+  const variables = {
+    $trigger: trigger ?? [],
+    $properties: input.filter((each) => !each.isDeclared).map((each) => each.properties),
+  };
   return expression.match(VARIABLE_FIELD)?.find((name) => !mayHave(variables, name.split(".")));
 }
 
@@ -78,7 +81,7 @@ function ofStep(step: Step, catalog: Catalog, input: readonly SampleDocument[], 
     return [
       {
         severity: "warning",
-        message: `\`${field}\` has no value in the sample${others}.`,
+        message: `\`${field}\` has no value in the ${input[0]?.isDeclared ? "source" : "sample"}${others}.`,
         location: step.id,
         path: step.path,
         keyPath: [...step.keyPath, ...keyPath],

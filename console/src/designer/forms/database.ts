@@ -1,6 +1,6 @@
 /** Read a database's tables and columns through a connection, which may exist only in the draft. */
 
-import { useQuery } from "@tanstack/react-query";
+import { queryOptions, useQuery } from "@tanstack/react-query";
 import { stringify } from "yaml";
 import { request } from "@/api/client";
 import { useCan } from "@/app/session";
@@ -20,17 +20,38 @@ export interface Column {
 const STEP = "describe";
 const FRESH_MS = 60_000;
 
-/** Run an operation for real, as the only step of the draft's process. The read is audited. */
-export function useDescription<Value>(
+export interface DraftScope {
+  environment?: string;
+  process?: string;
+  files?: Readonly<Record<string, string>>;
+}
+
+type Read = [
   connection: string | undefined,
   operation: Record<string, string | undefined>,
   field: string,
-) {
-  const { environment = "", process = "", files = {} } = useSamples();
+];
+
+/** Return a function that builds the query for one description. */
+export function useDescriber(scope: DraftScope) {
+  const { environment = "", process = "" } = scope;
   const can = useCan();
   const isAllowed = ["process.design", "process.apply", "payload.read"].every((permission) =>
     can({ permission, environment, process }),
   );
+  return <Value>(...read: Read) => description<Value>(scope, isAllowed, read);
+}
+
+/** Run an operation for real, as the only step of the draft's process. The read is audited. */
+export function useDescription<Value>(...read: Read) {
+  return useQuery(useDescriber(useSamples())<Value>(...read));
+}
+
+function description<Value>(
+  { environment = "", process = "", files = {} }: DraftScope,
+  isAllowed: boolean,
+  [connection, operation, field]: Read,
+) {
   // An error in another of the draft's connections must not hide the tables.
   const shared = Object.entries(connection ? files : {}).filter(
     ([path, text]) =>
@@ -51,7 +72,7 @@ export function useDescription<Value>(
     return valueAt(answers, [STEP, 0, 0, field]) as Value;
   }
   const texts = shared.map(([, text]) => idOf(text));
-  return useQuery({
+  return queryOptions({
     queryKey: ["database", environment, process, connection, field, operation, texts],
     queryFn: read,
     enabled: isAllowed && !!environment && !!connection,

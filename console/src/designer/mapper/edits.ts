@@ -111,8 +111,12 @@ export function withFields(sample: Shape, paths: readonly Path[]): Shape {
 const SCALARS = ["string", "number", "boolean"];
 
 /** Return the entry of `types` for a field's type. A schema or a database converts by itself. */
-export function typeToEnforce(root: Target, { type, columnType }: Target): string | undefined {
-  return SCALARS.includes(type) && !columnType && !root.schema ? type : undefined;
+export function typeToEnforce(
+  root: Target,
+  { type, columnType, isInteger }: Target,
+): string | undefined {
+  if (!SCALARS.includes(type) || columnType || root.schema) return undefined;
+  return type === "number" && isInteger ? "integer" : type;
 }
 
 /** Map a source field to a target field, with any conversion and list iteration that it needs. */

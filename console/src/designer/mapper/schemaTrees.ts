@@ -34,6 +34,7 @@ export function treeOf(view: ShapeView, opened: ReadonlySet<string>): Shape {
       isRequired: node.required,
       description: node.description || undefined,
       isDate: item.type === "date",
+      isInteger: item.type?.startsWith("integer") || undefined,
     };
     if (item.object != null) pending.push({ field, object: item.object, path, around });
     return field;

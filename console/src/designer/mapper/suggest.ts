@@ -140,11 +140,14 @@ export function suggestLinks(
   const isReshaped = !hasLists(sources) || !hasLists(root);
   const penalty = (extraLists: number) =>
     isReshaped ? 0.005 * Math.abs(extraLists) : extraLists < 0 ? Infinity : 0.2 * extraLists;
+  // A field that the target table lacks is a leftover, and mapping it would fail every row.
+  const columns = root.children.filter(({ columnType }) => columnType !== undefined);
   const targets: Leaf[] = [];
   const pairs: { from: Leaf; to: Leaf; score: number }[] = [];
   let dates: Leaf[] | undefined;
   for (const to of describeLeaves(root, within.target)) {
     if (isMapped(to.field as Target)) continue;
+    if (columns.length && !columns.some(({ name }) => name === to.path[0])) continue;
     if (to.spelling === "date") dates ??= candidates.filter(holdsDate);
     const onlyDate = dates?.length === 1 ? dates : [];
     const matches = [...new Set([...related(to), ...onlyDate])]

@@ -74,6 +74,15 @@ export function readShape(step: Fields | undefined, columns: readonly Column[] =
   return record([...new Map(fields.map((field) => [field.name, field])).values()]);
 }
 
+/** Return the names of all fields that a read outputs, unless it may have others. */
+export function readNames(step: Fields | undefined, columns: readonly Column[]) {
+  const [, selected = "*", , rest = ""] = SELECT.exec(String(step?.statement)) ?? [];
+  const names = readShape(step, columns)?.children.map(({ name }) => name);
+  if (selected === "*") return /^\s*($|;|where\s|order\s)/i.test(rest) ? names : undefined;
+  const items = selected.split(",").map((item) => item.trim());
+  return items.every((item) => names?.includes(item)) ? names : undefined;
+}
+
 /** Return the columns that the `layout` of a file step or trigger lists. */
 export function layoutShape(step: Fields | undefined) {
   const columns = valueAt(step, ["layout", "columns"]);

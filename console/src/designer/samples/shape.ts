@@ -20,6 +20,8 @@ export interface Shape {
   columnType?: string;
   /** Whether the field takes a date such as 2026-12-31. */
   isDate?: boolean;
+  /** Whether a schema allows only whole numbers. */
+  isInteger?: boolean;
   /** Whether this is an XML element that the sample has once, and that no schema describes. */
   mayRepeat?: boolean;
   /** Whether a schema has fields inside this one that are not loaded yet. */
@@ -124,6 +126,7 @@ export function shapeOfSchema(root: unknown): Shape {
     const extras = {
       ...(choices.length && { choices }),
       ...(all("format")[0] === "date" && { isDate: true }),
+      ...(declared === "integer" && { isInteger: true }),
     };
     return { name, type, isList: false, children, description, ...extras };
   }

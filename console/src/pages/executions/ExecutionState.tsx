@@ -5,10 +5,11 @@ import type { Execution } from "./execution";
 export function ExecutionState({
   state,
   caught_errors: caught,
+  source_warnings: lost,
   repaired,
   repaired_by: by,
 }: Execution) {
   if (state === "FAILED" && repaired) return <Badge>Failed, {by ? "repaired" : "closed"}</Badge>;
-  if (state !== "COMPLETED" || !caught) return <StateBadge state={state} />;
-  return <Badge tone="warning">Completed with caught errors</Badge>;
+  if (state !== "COMPLETED" || !(caught || lost?.length)) return <StateBadge state={state} />;
+  return <Badge tone="warning">Completed with {caught ? "caught errors" : "missing fields"}</Badge>;
 }

@@ -34,9 +34,17 @@ export function businessKeys({ track }: Pick<Execution, "track">): string {
     .join(", ");
 }
 
-/** Count the caught errors and dead letters in words; empty if there are none. */
-export function problemCounts({ caught_errors: caught, dead_letters: letters }: Execution): string {
-  return [caught && plural(caught, "caught error"), letters && plural(letters, "dead letter")]
+/** Count the caught errors, dead letters and lost source fields in words; empty if there are none. */
+export function problemCounts({
+  caught_errors: caught,
+  dead_letters: letters,
+  source_warnings: lost,
+}: Execution): string {
+  return [
+    caught && plural(caught, "caught error"),
+    letters && plural(letters, "dead letter"),
+    lost?.length && plural(lost.length, "missing field"),
+  ]
     .filter(Boolean)
     .join(" and ");
 }

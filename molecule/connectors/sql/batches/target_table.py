@@ -246,7 +246,7 @@ def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
     if error.error_code not in ("value", "data") or name not in plan.columns or name in plan.own:
         return error
     return StepError(
-        f"{error.message}. Columns that you or release 0.4.0 created do not widen: if the value "
+        f"{error.message}. This column does not widen automatically: if the value "
         f"is right, change the type of {name} in the database",
         error_class=error.error_class,
         error_code=error.error_code,

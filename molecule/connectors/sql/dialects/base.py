@@ -65,6 +65,8 @@ class Dialect(ABC):
     """The column type for strings of any length."""
     read_only_query: str | None
     """A query that returns `yes` if the server rejects all writes, as a replica does."""
+    reads_month_first = False
+    """Whether the server is known to read `01.03.2027` as 3 January."""
     reports_interception = False
     """Whether `read_columns` also finds the table's `Interception`."""
 

@@ -22,7 +22,13 @@ from molecule.model.errors import Finding
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
 VOLATILE: Final = "volatile"
-_ALLOWED_OPTIONS: Final = ("durability", "timeout", "pool_scope")
+_ALLOWED_OPTIONS: Final = (
+    "durability",
+    "timeout",
+    "pool_scope",
+    "missing_fields",
+    "optional_fields",
+)
 """The options that still apply when an execution is not stored."""
 _WITH: Final = "with `durability: volatile`"
 _REMOVE_HINT: Final = "remove this setting or `durability`"

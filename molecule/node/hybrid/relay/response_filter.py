@@ -20,6 +20,7 @@ ALIAS_PREFIX: Final = "withheld-"
 _ALIAS_DIGITS: Final = 16
 _ALERT_LABELS: Final = frozenset(
     {"environment", "process", "node", "peer", "kind", "connection", "credential", "route", "by"}
+    | {"field"}
 )
 
 

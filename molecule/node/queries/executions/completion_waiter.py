@@ -149,6 +149,8 @@ class CompletionWaiter:
     ) -> None:
         result.state, result.caught_errors = view["state"], view.get("caught_errors", 0)
         result.has_dead_letters = bool(view.get("dead_letters"))
+        if "source_warnings" in view:
+            result.source_warnings[:] = view["source_warnings"]
         # The reason why an active execution waits is not an error.
         if view["state"] not in ACTIVE:
             result.error_code = view.get("error_code", "")

@@ -166,7 +166,7 @@ def test_a_bad_key_is_rejected_alone(step, batch_rows):
 
 @pytest.mark.parametrize("batch_rows", [1, 100])
 def test_a_field_that_every_row_lacks_is_reported_with_the_nearest_header(batch_rows):
-    rows = [{"Unit Price": "1", "city": "Bonn"}] * 4 + [{"late": 1}]
+    rows = [{"Unit Price": "1", "city": "Bonn"}] * 4 + [{"Unit Price": "1", "late": 1}]
     step = "map, to: {price: $number(unit_price), late: late, note: 'note ?? 0'}"
     execution, _ = run([step], rows, batch_rows)
     assert [note.detail for note in execution.kept.notes] == [

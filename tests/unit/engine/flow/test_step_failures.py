@@ -45,7 +45,7 @@ def test_more_failed_documents_than_allowed_fail_the_execution() -> None:
     cause = outcome("")[0].finishes[0].failure.message
     assert (failure.step, failure.message) == (
         "bad",
-        f"1 document failed, but max_failed allows only 0; it failed in step bad: {cause}",
+        f"1 document failed in step bad: {cause}",
     )
 
 

@@ -7,6 +7,7 @@ import { parseProcess } from "@/process/model";
 import type { Workspace } from "../draft/workspace";
 import { findFile } from "../files";
 import { callsTarget, stepInputs, usableAnswers, withAnswers } from "../run/outcome";
+import type { Outcome } from "../run/outcome";
 import { readTrigger, runDraft, runStep, SAMPLED_TRIGGERS, sampleOf } from "../run/requests";
 import type { SampleData } from "../sampleData";
 
@@ -18,6 +19,8 @@ export interface SourceCheck {
   response?: unknown;
   /** The real data, to replace the template's examples. */
   data?: SampleData;
+  /** The writes that the real data leads to. */
+  effects?: Outcome["effects"];
 }
 
 export async function checkSource(workspace: Workspace, catalog: Catalog): Promise<SourceCheck> {
@@ -71,7 +74,7 @@ export async function checkSource(workspace: Workspace, catalog: Catalog): Promi
     trigger: data.sample?.trigger,
     answers: usableAnswers(model, data.answers),
   };
-  const { error, findings, steps } = await runDraft({ ...body, ...input }, source);
+  const { error, findings, steps, effects } = await runDraft({ ...body, ...input }, source);
   const problems = [
     ...findings.map(({ message }) => message),
     ...missingFields(model, catalog, stepInputs(model, steps), input.trigger).map(
@@ -79,5 +82,5 @@ export async function checkSource(workspace: Workspace, catalog: Catalog): Promi
     ),
     ...(error ? [`Step \`${error.step}\` fails: ${error.message}`] : []),
   ];
-  return { problems: [...new Set(problems)], data };
+  return { problems: [...new Set(problems)], data, effects };
 }

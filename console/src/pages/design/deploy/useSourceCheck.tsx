@@ -1,17 +1,48 @@
 import { useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useMemo, useState } from "react";
 import { READ_ONCE } from "@/api/queries";
+import { columnProblems } from "@/designer/columns/columnProblems";
+import { refusedRows } from "@/designer/columns/refusedRows";
+import { useDatabase } from "@/designer/columns/useDatabase";
 import { useComponents } from "@/designer/forms/components";
 import { Prose } from "@/designer/forms/Hint";
+import { parseProcess } from "@/process/model";
 import { Button, Checkbox, Notice } from "@/ui";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
+import { findFile } from "../files";
 import { FailedResponse } from "../run/LiveStep";
+import { Misfits } from "../run/RefusedRows";
 import type { SampleData } from "../sampleData";
 import { checkSource } from "./realSource";
 
-/** Check a template against its real source, and hold back a first deployment that does not fit. */
+/** Check a draft against the columns of its tables, and a template against its real source. */
 export function useSourceCheck(
+  workspace: Workspace,
+  isFirst: boolean,
+  onUseData: (data: SampleData) => void,
+) {
+  const { files, process } = workspace;
+  const text = files[findFile(files, "processes", process) ?? ""] ?? "";
+  const model = useMemo(() => parseProcess(text), [text]);
+  const database = useDatabase(workspace, model, "fetch");
+  const source = useTemplateCheck(workspace, isFirst, onUseData);
+  const wrongColumns = columnProblems(model, database, {}).map(({ message }) => message);
+  const problems = wrongColumns.length
+    ? wrongColumns
+    : refusedRows(model, database, source.effects ?? []);
+  const isFitInDoubt = !!source.effects && (database.isLoading || problems.length > 0);
+  const notice = (
+    <>
+      {!isFitInDoubt && source.notice}
+      <Misfits title="The draft does not fit the database" problems={problems} />
+    </>
+  );
+  return { isBlocked: source.isBlocked, notice };
+}
+
+/** Hold back the first deployment of a template that does not fit. `effects` is set if it fits. */
+function useTemplateCheck(
   workspace: Workspace,
   isFirst: boolean,
   onUseData: (data: SampleData) => void,
@@ -40,7 +71,7 @@ export function useSourceCheck(
   if (!problems.length && !data) return { isBlocked: false };
   if (!problems.length) {
     const notice = <Notice tone="success">A sample of the real source fits the draft.</Notice>;
-    return { isBlocked: false, notice };
+    return { isBlocked: false, notice, effects: check.effects };
   }
   const action = data && (
     <Button small onClick={() => onUseData(data)}>

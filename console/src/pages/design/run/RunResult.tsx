@@ -8,6 +8,7 @@ import { PinDialog } from "./dialogs";
 import { RunStepButton } from "./LiveStep";
 import { callsTarget, pinName, recordOf } from "./outcome";
 import type { Outcome } from "./outcome";
+import { RefusedRows } from "./RefusedRows";
 import styles from "./run.module.css";
 import { TriggerSampleButton } from "./TriggerSample";
 import type { Runner } from "./useRunner";
@@ -111,6 +112,7 @@ export function RunResult({ outcome, runner, selected, onSelect }: Props) {
   return (
     <>
       <Problems {...{ outcome, runner, selected, onSelect }} />
+      {effects.length > 0 && <RefusedRows model={runner.model} effects={effects} />}
       {record ? (
         <div className="row">
           <span>

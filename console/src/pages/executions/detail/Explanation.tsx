@@ -89,6 +89,13 @@ export function Explanation({ execution }: { execution: Execution }) {
           timeline shows which steps failed.
         </p>
       )}
+      {execution.error_code !== "missing_field" &&
+        execution.source_warnings?.map((warning) => (
+          <p key={warning}>
+            <Guarded text={sentence(warning.replace(/`([^`]*)`/g, "“$1”"))} /> The targets may have
+            old or empty values for this field.
+          </p>
+        ))}
       {state === "COMPLETED" && deadLetters > 0 && (
         <p>Documents that failed were set aside for repair, and the others were processed.</p>
       )}

@@ -37,7 +37,7 @@ export async function redrive(id: string, correction: Correction): Promise<Outco
     });
     if (PARKED.includes(view.state)) break;
     if (!UNFINISHED.includes(view.state)) {
-      return view.state === "COMPLETED" && !problemCounts(view)
+      return view.state === "COMPLETED" && !view.caught_errors && !view.dead_letters
         ? { state: "completed", text: "Completed", execution }
         : { state: "failed", text: "Failed again", execution };
     }

@@ -8,6 +8,7 @@ frozen or lost node are released automatically.
 import re
 import ssl
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
@@ -166,13 +167,18 @@ class Postgresql(ServerDialect):
         if not self.is_behind_pooler:
             connection = dialect.connect(*arguments, **options)
             if connection.run_async(_is_server_session):
-                connection.run_async(postgresql_results.install_decoders)
+                connection.run_async(self._prepare_session)
                 return connection
             self.is_behind_pooler = True
             connection.close()
         connection = dialect.connect(*arguments, **options, **_UNNAMED_STATEMENTS)
-        connection.run_async(postgresql_results.install_decoders)
+        connection.run_async(self._prepare_session)
         return connection
+
+    async def _prepare_session(self, driver: Any) -> None:
+        await postgresql_results.install_decoders(driver)
+        with suppress(AttributeError):  # A compatible server need not report the setting.
+            self.reads_month_first = "MDY" in driver.get_settings().DateStyle
 
     def _ssl(self) -> ssl.SSLContext | str:
         if self._server.tls != "verify":

@@ -1,0 +1,85 @@
+/** Find the values of a draft run that do not fit the declared type of their column. */
+
+import type { Fields } from "@/process/document";
+import type { Process } from "@/process/model";
+import { plural } from "@/ui/format";
+import type { Column } from "../forms/database";
+import { isRecord } from "../samples/shape";
+import { findColumn, refusesNewColumns, tableKey, targetTable } from "./tables";
+import type { Database } from "./tables";
+
+const NUMBER = /^[+-]?(?=\.?\d)0*(\d*)(?:\.(\d*?)0*)?$/;
+const OTHER_NUMBER = /^[+-]?([\d.]+e[+-]?\d+|nan|inf(inity)?)$/i;
+const INTEGER_TYPE = /^(tiny|small|medium|big)?int(eger)?\b/;
+const NUMBER_TYPE = /^(numeric|decimal|number|real|double|float)\b/;
+const QUOTED_MAX = 40;
+
+function numberProblem(text: string, type: string, step: Fields): string | undefined {
+  const [isNumber, whole = "", fraction = ""] = NUMBER.exec(text) ?? [];
+  if (!isNumber) return OTHER_NUMBER.test(text) ? undefined : "is not a number";
+  if (step.create) return undefined; // The step may widen the column.
+  if (INTEGER_TYPE.test(type)) return fraction ? "is not a whole number" : undefined;
+  const [, precision, scale] = /\((\d+), ?(\d+)\)/.exec(type) ?? [];
+  if (whole.length > Number(precision) - Number(scale)) return "is too large";
+  const mayRound = (step.rounding ?? "fail") !== "fail";
+  return fraction.length > Number(scale) && !mayRound ? "has too many decimals" : undefined;
+}
+
+function dateProblem(text: string, step: Fields): string | undefined {
+  const [isIso, year, month, day] = /^(\d{4})-(\d\d)-(\d\d)/.exec(text) ?? [];
+  if (isIso) {
+    const date = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day)));
+    return date.getUTCMonth() === Number(month) - 1 ? undefined : "is not a date";
+  }
+  if (/^\d\d?[-/.]\d\d?[-/.]\d/.test(text) && step.ambiguous_dates !== "allow") {
+    return "is not written as YYYY-MM-DD";
+  }
+  return /\d|^(-?infinity|epoch|now|today)$/i.test(text) ? undefined : "is not a date";
+}
+
+function valueProblem(value: unknown, { type, nullable, key }: Column, step: Fields) {
+  // The database may generate a key.
+  if (value === null) return nullable || key ? undefined : "is not allowed";
+  if ((typeof value !== "string" && typeof value !== "number") || type.endsWith("]")) return;
+  const text = String(value).trim();
+  if (INTEGER_TYPE.test(type) || NUMBER_TYPE.test(type)) return numberProblem(text, type, step);
+  if (/^(date|datetime2?|timestamp)\b/.test(type)) return dateProblem(text, step);
+  if (type === "boolean" && !/^(t|true|f|false|y|yes|n|no|on|off|0|1)$/i.test(text)) {
+    return "is neither true nor false";
+  }
+  const length = Number(/char\w*\((\d+)/.exec(type)?.[1]);
+  return Array.from(text).length > length && !step.create ? "is too long" : undefined;
+}
+
+function* rowProblems(row: Fields, columns: readonly Column[], step: Fields) {
+  const table = String(step.table);
+  for (const [field, value] of Object.entries(row)) {
+    const column = findColumn(columns, field);
+    if (!column && refusesNewColumns(step)) yield `The table ${table} has no column \`${field}\``;
+    const problem = column && valueProblem(value, column, step);
+    if (!problem) continue;
+    const quoted = JSON.stringify(value).slice(0, QUOTED_MAX);
+    yield `\`${table}.${column.name}\` (${column.type}): ${quoted} ${problem}`;
+  }
+}
+
+/** Return a sentence for each distinct problem of the rows that a run would write. */
+export function refusedRows(
+  process: Process,
+  database: Database,
+  effects: readonly { step: string; sent?: unknown }[],
+): string[] {
+  const counts = new Map<string, number>();
+  for (const { step: path, sent } of effects) {
+    const step = process.byPath.get(path)?.data ?? {};
+    const columns = database.columns[tableKey(step, targetTable(step))];
+    if (!columns) continue;
+    const rows = step.type === "sql.replace" && isRecord(sent) ? sent.rows : sent;
+    for (const row of [rows].flat().filter(isRecord)) {
+      for (const problem of rowProblems(row, columns, step)) {
+        counts.set(problem, (counts.get(problem) ?? 0) + 1);
+      }
+    }
+  }
+  return [...counts].map(([problem, count]) => `${problem} (${plural(count, "row")}).`);
+}

@@ -1,0 +1,23 @@
+"""Recognise a web page that a server sends, with a success status, in place of its API's data."""
+
+import re
+from typing import Final
+
+from molecule.expression.expression import data_error
+from molecule.model.runtime.failure_causes import FailureCause
+
+_HTML: Final = re.compile(
+    rb"(?:\xef\xbb\xbf)?\s*(?:<[?!][^>]*>\s*)*<(?:!doctype html|html|head|title|body|h1)\b",
+    re.IGNORECASE,
+)
+_SEARCHED_BYTES: Final = 2_048
+
+
+def refuse(content: bytes) -> None:
+    """Raise a data error if a response that should be JSON is an HTML page."""
+    if _HTML.match(content[:_SEARCHED_BYTES]):
+        raise data_error(
+            "the response is not valid JSON, but an HTML page, such as a maintenance or sign-in "
+            "page",
+            cause=FailureCause.WEB_PAGE,
+        )

@@ -1,0 +1,56 @@
+"""The checks for fields that a source no longer has; `shapes/source_fields.py` plans them."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
+
+from molecule.expression.field_paths import FieldPath
+
+
+class SourceKind(Enum):
+    """The kind of a source, which decides what the absence of a field proves."""
+
+    EVENTS = auto()
+    RECORDS = auto()
+    """The records of a load, each of which may omit fields."""
+    TABLE = auto()
+    """The rows of a load, each of which has every column."""
+
+
+class FieldRead(NamedTuple):
+    """The first step that reads a field."""
+
+    step: str
+    is_conditional: bool
+
+
+@dataclass(slots=True, eq=False)
+class FieldSource:
+    """A list of outside data, and the fields that any later step needs from it."""
+
+    step: str
+    """The first step that receives the list."""
+    kind: SourceKind
+    is_in_loop: bool
+    names: set[str] = field(default_factory=set)
+    nested: set[FieldPath] = field(default_factory=set)
+    known: set[FieldPath] = field(default_factory=set)
+    """Also has the optional fields. None of these can be the new name of another."""
+
+
+@dataclass(slots=True, eq=False)
+class FieldCheck:
+    """The fields that will be read from all documents that reach a step, there or later."""
+
+    source: FieldSource
+    reads: dict[FieldPath, FieldRead] = field(default_factory=dict)
+    selected_reads: dict[FieldPath, FieldRead] = field(default_factory=dict)
+    """The fields that the step reads only from the documents that its `when` selects."""
+
+
+@dataclass(slots=True)
+class FieldChecks:
+    """The checks of a process. The first execution plans them, so that builds do not pay."""
+
+    by_step: Mapping[str, FieldCheck] | None = None

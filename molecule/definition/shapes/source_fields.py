@@ -1,0 +1,216 @@
+"""Trace the fields that steps read back to their source, and plan where to check for them.
+
+A field is checked at the earliest step from which every document goes on to its reader. That is
+ahead of any write or loop in between.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
+from molecule.definition.process.model import (
+    OnError,
+    OutputMode,
+    ProcessDefinition,
+    StepNode,
+    TriggerNode,
+    WhenEmpty,
+)
+from molecule.definition.process.record_flow import FILE_CONNECTORS
+from molecule.definition.process.state_usage import expressions_in
+from molecule.definition.shapes import flow, step_results
+from molecule.expression.compiled.syntax import DOCUMENT
+from molecule.expression.field_paths import FieldPath, Need, paths_read
+from molecule.model.records.tally import Role
+from molecule.model.shapes import UNKNOWN
+
+_TABLE_FORMATS: Final = ("csv", "excel", "parquet")
+_TABLE_READERS: Final = ("sql.query", "sql.watch")
+_SELECTING: Final = frozenset(
+    {"filter", "assert", "validate", "dedup", "decision", "route", "return", "stop", "raise"}
+)
+_OWN_SETTINGS: Final = {"lookup": ("by",), "join": ("by",), "repeat": (), "": ()}
+"""The settings that read the document, for the steps whose other settings may not."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Position:
+    """The origin of the documents that reach a step."""
+
+    kind: SourceKind | None = None
+    """None if the process has computed the documents."""
+    source: FieldSource | None = None
+    """None until a step has received them."""
+    check: FieldCheck | None = None
+    """None if documents may have left since the last check."""
+    computed: frozenset[str] = frozenset()
+    envelope: str = ""
+    """The field that holds the source's record, if that is not the whole document."""
+
+
+def plan(definition: ProcessDefinition) -> dict[str, FieldCheck]:
+    """Return the check before each step that has one, by the step's path."""
+    if definition.options.missing_fields == "allow":
+        return {}
+    planner, trigger = _Planner(definition), definition.trigger
+    is_load = trigger.type.partition(".")[0] in FILE_CONNECTORS or trigger.type in _TABLE_READERS
+    start = _Position(planner.kind_of(trigger) if is_load else SourceKind.EVENTS)
+    planner.walk(definition.steps, start, is_in_loop=False)
+    checks = planner.checks.items()
+    return {path: one for path, one in checks if one.source.names or one.source.nested}
+
+
+class _Planner:
+    def __init__(self, definition: ProcessDefinition) -> None:
+        self._definition = definition
+        self.checks: dict[str, FieldCheck] = {}
+        self._shapes = flow.follow(definition, {}).inputs if definition.declares_shapes() else {}
+        settings = [(step.when, step.config) for step in definition.all_steps()]
+        self._tested = {path for path, need in _reads(settings) if need is Need.OPTIONAL}
+        self._declared = tuple(f"{name}." for name in definition.options.optional_fields)
+
+    def kind_of(self, reader: StepNode | TriggerNode) -> SourceKind:
+        trigger, config = self._definition.trigger, reader.config
+        # Timing decides which messages or changes share an execution.
+        if trigger.batches_messages or trigger.type in ("sql.cdc", "sql.replicate"):
+            return SourceKind.EVENTS
+        has_header = config.has("format") and config.anything("format") in _TABLE_FORMATS
+        is_table = has_header or reader.type in _TABLE_READERS
+        return SourceKind.TABLE if is_table else SourceKind.RECORDS
+
+    def walk(self, steps: Sequence[StepNode], start: _Position, *, is_in_loop: bool) -> _Position:
+        at = start
+        for step in steps:
+            if at.kind is not None:
+                source = at.source or FieldSource(step.path, at.kind, is_in_loop)
+                own = FieldCheck(source)
+                if at.check is None or step.when:
+                    self.checks[step.path] = own
+                check = at.check or own
+                at = replace(at, source=source, check=check)
+                self._add_step(step, at, check, own)
+            if step.spec.per.startswith("block"):
+                at = self._after_block(step, at, is_in_loop=is_in_loop)
+            else:
+                ends = self._ends(step, replace(at, check=None), is_in_loop=is_in_loop)
+                at = _merged(self._after(step, at), ends)
+        return at
+
+    def _add_step(self, step: StepNode, at: _Position, check: FieldCheck, own: FieldCheck) -> None:
+        source, selected = check.source, own.selected_reads if step.when else check.reads
+        for settings, reads in ((step.when, check.reads), (_settings(step), selected)):
+            for path, need in _reads(settings):
+                source.known.add(path)
+                if not self._is_expected(step, at, path):
+                    continue
+                if path not in reads or (reads[path].is_conditional and need is Need.REQUIRED):
+                    reads[path] = FieldRead(step.path, need is Need.CONDITIONAL)
+                if len(path) == 1:
+                    source.names.add(path[0])
+                else:
+                    source.nested.add(path)
+
+    def _is_expected(self, step: StepNode, at: _Position, path: FieldPath) -> bool:
+        """Return whether a field comes from the source, and nothing allows for its absence."""
+        if path[0] in at.computed or (at.envelope and path[:-1][:1] != (at.envelope,)):
+            return False
+        if path in self._tested or f"{'.'.join(path)}.".startswith(self._declared):
+            return False
+        # A schema either makes its field optional, or rejects the records without it.
+        owner = self._shapes[step.path].value if step.path in self._shapes else UNKNOWN
+        for name in path[:-1]:
+            owner = owner.innermost.fields.get(name, UNKNOWN)
+        return path[-1] not in owner.innermost.fields
+
+    def _ends(self, step: StepNode, start: _Position, *, is_in_loop: bool) -> list[_Position]:
+        """Follow a step's paths, except those for documents that have failed."""
+        ends = []
+        for name, steps in step.paths.items():
+            if name not in (*step.spec.closed_paths, "finally") and not name.startswith("catch."):
+                ends.append(self.walk(steps, start, is_in_loop=is_in_loop))
+        return ends
+
+    def _after_block(self, step: StepNode, at: _Position, *, is_in_loop: bool) -> _Position:
+        config = step.config
+        start = replace(at, check=None) if step.when else at
+        if step.type == "repeat" and step.component.feeds_back:
+            start = _Position()
+        ends = self._ends(step, start, is_in_loop=is_in_loop or step.type in ("foreach", "repeat"))
+        if config.has("into"):
+            return replace(at, computed=at.computed | {config.text("into")})
+        if step.spec.per == "block:paths" and not step.component.take:
+            return at
+        if len(ends) != 1 or step.when or step.spec.calls:
+            return _merged(at, ends)
+        return _mixed(ends[0]) if len(step.paths) > 1 and not ends[0].source else ends[0]
+
+    def _after(self, step: StepNode, at: _Position) -> _Position:
+        type_, output = step.built_in_type, step.output
+        if type_ in _SELECTING:
+            return replace(at, check=None)
+        if type_ in step_results.PASSING or output.mode is OutputMode.KEEP or output.is_property:
+            return at
+        if added := _added_fields(step):
+            selects = type_ in ("lookup", "join")
+            return replace(at, computed=at.computed | added, check=None if selects else at.check)
+        if self._definition.flow.steps[step.path].facts.role == Role.SOURCE:
+            read = _Position(self.kind_of(step))
+            may_pass = step.on_error is OnError.CONTINUE or step.when_empty is WhenEmpty.HAND_ON
+            return _mixed(read) if step.when or may_pass else read
+        if type_ == "diff" and not at.computed:
+            return _mixed(_Position(at.kind, envelope="value"))
+        return _mixed(_Position(at.kind)) if _unwraps(step, at) else _Position()
+
+
+def _mixed(at: _Position) -> _Position:
+    """Return the position for documents that need not all have the same fields."""
+    return replace(at, kind=SourceKind.RECORDS) if at.kind is SourceKind.TABLE else at
+
+
+def _merged(at: _Position, ends: Sequence[_Position]) -> _Position:
+    if not ends:
+        return at
+    if at.source is None or any(end.source is not at.source for end in ends):
+        return _Position()
+    return replace(at, check=None, computed=at.computed.union(*(end.computed for end in ends)))
+
+
+def _added_fields(step: StepNode) -> set[str]:
+    """Return the fields that a step sets, if it keeps the others."""
+    type_, config = step.built_in_type, step.config
+    if step.output.mode is OutputMode.INTO:
+        return {step.output.into}
+    if type_ == "running_total":
+        return {config.text("into")}
+    merges = type_ == "map" and config.boolean("merge") and not config.is_one_expression("to")
+    if not merges and type_ not in ("lookup", "join"):
+        return set()
+    return {name.removesuffix("[]") for name in config.expressions("to" if merges else "set").items}
+
+
+def _unwraps(step: StepNode, at: _Position) -> bool:
+    """Return whether a step outputs an unchanged part of the source's document."""
+    name = {"split": "path", "map": "to"}.get(step.built_in_type)
+    if not name or step.when or at.computed or not step.config.is_one_expression(name):
+        return False
+    copied = step.config.expression(name).usage.copied
+    return copied is not None and copied.root == DOCUMENT
+
+
+def _settings(step: StepNode) -> list[object]:
+    """Return the settings that a step evaluates against its input, other than `when`."""
+    type_, config = step.built_in_type, step.config
+    if type_ in ("validate", "assert"):
+        return []  # The process has its own handling for the documents that these reject.
+    names = _OWN_SETTINGS.get(type_, tuple(step.spec.fields))
+    if type_ == "sql.lookup" and config.has("each"):
+        names = ("each",)
+    own = (name for name in names if config.has(name) and not step.spec.fields[name].of_answer)
+    # Only the first condition of a `route` sees every document.
+    return [step.effect_key, *map(config.anything, own), *list(config.named.values())[:1]]
+
+
+def _reads(settings: object) -> Iterator[tuple[FieldPath, Need]]:
+    for expression in expressions_in(settings):
+        yield from paths_read(expression.source)

@@ -1,0 +1,28 @@
+"""A variable without `${...}` in a template is pointed out, and never fails a lint run."""
+
+import pytest
+
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+from tests.fakes.target import registry
+
+
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        ("$execution.id", 1),
+        ("${1} of $execution.id", 1),
+        ("${$execution.id}", 0),
+        ("$${$execution.id}", 0),
+        ("$filter=price gt $5.00", 0),
+    ],
+)
+def test_a_bare_variable_is_only_a_suggestion(text, count):
+    process = (
+        "molecule: 1\nprocess: p\nowner: a@example.com\ntrigger: {type: target.never}\n"
+        f"steps: [{{id: m, type: message, value: {{ids: ['{text}']}}}}]"
+    )
+    result = lint({"processes/p.yaml": process.encode()}, registry(), Limits())
+    assert result.faults == result.warnings == ()
+    expected = ("steps[0].value.ids[0]", "write `${$execution.id}` to insert its value")
+    assert [(one.where, one.hint) for one in result.suggestions] == [expected] * count
