@@ -44,11 +44,11 @@ test("an edited dead letter is redriven with its digits intact", async ({ page, 
   await page.getByRole("button", { name: "Edit", exact: true }).click();
   const editor = page.getByRole("textbox", { name: "Document" });
   await editor.fill((await editor.inputValue()).replace("a.b", "a@example.com"));
-  await page.getByRole("button", { name: "Review redrive" }).click();
+  await page.getByRole("button", { name: "Review repair" }).click();
   await expect(page.getByText("takes the edited document and starts at step")).toBeVisible();
-  await page.getByRole("button", { name: "Redrive", exact: true }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Repair", exact: true }).click();
 
-  const message = await page.getByText("Redriven as execution").innerText();
+  const message = await page.getByText("Sent again as execution").innerText();
   const redriven = /execution (\w+)/.exec(message)![1];
   expect((await api("GET", `/executions/${redriven}/result?wait=30s`)).state).toBe("COMPLETED");
   await page.goto(`/executions/${redriven}?tab=data`);
@@ -131,7 +131,7 @@ test("a viewer sees where an execution failed, but no payload", async ({ page, o
   await expect(page.locator('[data-step="book-shipment"]')).toContainText("Failed");
   await page.locator('[data-step="charge"]').click();
   await expect(page.getByRole("button", { name: "Reveal output" })).toBeDisabled();
-  await expect(page.getByRole("button", { name: "Retry", exact: true })).toBeDisabled();
+  await expect(page.getByRole("button", { name: "Repair", exact: true })).toBeDisabled();
   await expect(page.locator("body")).not.toContainText(showcase.payloadMarker);
   await expectAccessible(page);
 });

@@ -45,6 +45,8 @@ steps:
   await expect(row(page, process)).toContainText("2 versions");
   await button(page, `Promote ${process} from ${source}`).click();
   await page.getByLabel("Target environment").selectOption(target);
+  await expect(page.getByText(/changes from .*made in live.* to .*made in qa/)).toBeVisible();
+  await page.getByText("Changed lines").click();
   await expect(page.locator("del")).toContainText("made in live");
   await expect(page.locator("ins")).toContainText("made in qa");
   await expectAccessible(page);

@@ -9,6 +9,7 @@ test("a failed order is resumed without a second charge", async ({ page, open, a
   await button("Reveal failing document").click();
   await expect(page.getByRole("group", { name: "Request" })).toContainText('"carrier": "road"');
 
+  await button("Other ways").click();
   await button("Edit input and retry").click();
   await expect(page.getByRole("textbox", { name: "country" })).toHaveValue("DE");
   await expect(page.getByText("would run again: charge")).toBeVisible();

@@ -78,6 +78,7 @@ test("an operator retries, pauses, cancels and resolves at a site", async ({ pag
 
   await page.goto("/at/plant-lyon/executions?state=FAILED");
   await page.locator("tbody a").first().click();
+  await button(page, "Other ways").click();
   await button(page, "Retry").click();
   await confirm(page, "Retry");
   await expect(status).toHaveText("Pending");

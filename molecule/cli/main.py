@@ -22,347 +22,306 @@ from molecule.client.errors import ContextError
 from molecule.model import error_text
 from molecule.model.errors import MoleculeError
 
-_LOCAL: Final = Group.create_ordered("Local commands")
-_CLUSTER: Final = Group.create_ordered("Cluster commands")
-
 _FORMAT_FLAGS: Final = ("--json", "--yaml")
 """Flags that users often try instead of `-o json` or `-o yaml`."""
 # The help text here replaces a command's docstring in `--help`. Lists show its first paragraph.
-_COMMANDS: Final = (
-    (
-        "demo",
-        "molecule.demo.command:demo",
+_COMMANDS: Final = {
+    "Start here": (
         (
-            "Run a failover demo on a local cluster.\n\n"
-            "The demo breaks nodes while executions are running, then checks that every "
-            "execution finished exactly once. Exits with 0 if so, and with 1 otherwise."
+            "up",
+            "molecule.cli.local.up_down:up",
+            (
+                "Start a local cluster in the background.\n\n"
+                "The first run creates the cluster, including its certificates and the context "
+                "file that other commands use. Later runs restart it with its existing data. Stop "
+                "it with `molecule down`."
+            ),
         ),
-        _LOCAL,
-    ),
-    (
-        "up",
-        "molecule.cli.local.up_down:up",
         (
-            "Start a local cluster in the background.\n\n"
-            "The first run creates the cluster, including its certificates and the context "
-            "file that other commands use. Later runs restart it with its existing data. Stop "
-            "it with `molecule down`."
+            "console",
+            "molecule.cli.console.command:console",
+            (
+                "Open the console in a browser, already signed in.\n\n"
+                "Serves the console on a loopback port until you press Ctrl-C. The proxy verifies "
+                "the cluster's certificates, and switches to another node when one fails."
+            ),
         ),
-        _LOCAL,
-    ),
-    (
-        "down",
-        "molecule.cli.local.up_down:down",
-        "Stop the local cluster and keep its data.",
-        _LOCAL,
-    ),
-    (
-        "serve",
-        "molecule.cli.local.serve:serve",
         (
-            "Run one node in the foreground.\n\n"
-            "Use this on servers, under systemd or in a container. To try Molecule on one "
-            "machine, use `molecule up` instead."
+            "apply",
+            "molecule.cli.authoring.apply:apply",
+            (
+                "Deploy a folder of processes to an environment.\n\n"
+                "Applying the same files again changes nothing. Use --plan to preview the "
+                "changes."
+            ),
         ),
-        _LOCAL,
-    ),
-    (
-        "server",
-        "molecule.cli.server.commands:app",
-        "Set up this Linux server as a node under systemd.",
-        _LOCAL,
-    ),
-    (
-        "preview",
-        "molecule.cli.authoring.preview:preview",
         (
-            "Show the records that a process would read from a file.\n\n"
-            "Needs no cluster. Also prints the rejected records and the settings to paste "
-            "into a process. Exits with 1 if the file is unreadable."
+            "process",
+            "molecule.cli.commands.process:app",
+            "Create, test, inspect, promote and pause processes.",
         ),
-        _LOCAL,
-    ),
-    (
-        "import",
-        "molecule.cli.authoring.boomi_import:app",
-        "Translate another product's integrations into process files.",
-        _LOCAL,
-    ),
-    (
-        "connector",
-        "molecule.cli.authoring.connector_import:app",
-        "Import an API, or start a connector package.",
-        _LOCAL,
-    ),
-    (
-        "schema",
-        "molecule.cli.authoring.schemas:app",
-        "Import, list, show and check the schemas of a repository.",
-        _LOCAL,
-    ),
-    (
-        "singer",
-        "molecule.cli.install.singer:app",
-        "Install Singer taps and targets on this machine.",
-        _LOCAL,
-    ),
-    (
-        "pod",
-        "molecule.cli.install.helm_pod_commands:app",
-        "Run the Helm chart's tasks inside a pod.",
-        _LOCAL,
-    ),
-    (
-        "version",
-        "molecule.cli.commands.version:version",
-        "Show the Molecule and Python versions.",
-        _LOCAL,
-    ),
-    (
-        "completion",
-        "molecule.cli.local.completion:completion",
         (
-            "Print a completion script for bash, zsh or fish.\n\n"
-            "Save the script in the shell's completion folder, and again after each upgrade."
+            "execution",
+            "molecule.cli.commands.execution_actions:app",
+            "Submit, inspect, signal, cancel and retry executions.",
         ),
-        _LOCAL,
-    ),
-    (
-        "console",
-        "molecule.cli.console.command:console",
         (
-            "Open the console in a browser, already signed in.\n\n"
-            "Serves the console on a loopback port until you press Ctrl-C. The proxy verifies "
-            "the cluster's certificates, and switches to another node when one fails."
+            "why",
+            "molecule.cli.diagnostics.why:why",
+            (
+                "Explain an execution's state or an error code.\n\n"
+                "Each explanation of an execution cites the log index that it is based on."
+            ),
         ),
-        _CLUSTER,
-    ),
-    (
-        "apply",
-        "molecule.cli.authoring.apply:apply",
         (
-            "Deploy a folder of processes to an environment.\n\n"
-            "Applying the same files again changes nothing. Use --plan to preview the "
-            "changes."
+            "repair",
+            "molecule.cli.repair.command:repair",
+            (
+                "Deliver what failed executions and dead letters still owe.\n\n"
+                "Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if "
+                "a person must decide about a failure."
+            ),
         ),
-        _CLUSTER,
+        ("down", "molecule.cli.local.up_down:down", "Stop the local cluster and keep its data."),
     ),
-    (
-        "export",
-        "molecule.cli.authoring.export:export",
+    "Build integrations": (
         (
-            "Export an environment's processes to a folder.\n\n"
-            "Running `molecule apply` on the exported files changes nothing."
+            "preview",
+            "molecule.cli.authoring.preview:preview",
+            (
+                "Show the records that a process would read from a file.\n\n"
+                "Needs no cluster. Also prints the rejected records and the settings to paste "
+                "into a process. Exits with 1 if the file is unreadable."
+            ),
         ),
-        _CLUSTER,
-    ),
-    (
-        "process",
-        "molecule.cli.commands.process:app",
-        "Create, test, inspect, promote and pause processes.",
-        _CLUSTER,
-    ),
-    ("audit", "molecule.cli.access.audit:app", "List, verify and export the audit log.", _CLUSTER),
-    (
-        "environment",
-        "molecule.cli.access.environment:app",
-        "Inspect environments and set their policies.",
-        _CLUSTER,
-    ),
-    (
-        "promotion",
-        "molecule.cli.access.promotion:app",
-        "Review, approve and reject requested deployments.",
-        _CLUSTER,
-    ),
-    (
-        "execution",
-        "molecule.cli.commands.execution_actions:app",
-        "Submit, inspect, signal, cancel and retry executions.",
-        _CLUSTER,
-    ),
-    (
-        "balance",
-        "molecule.cli.diagnostics.balance:balance",
-        "Account for the records of an execution, or of each day.",
-        _CLUSTER,
-    ),
-    (
-        "why",
-        "molecule.cli.diagnostics.why:why",
         (
-            "Explain an execution's state or an error code.\n\n"
-            "Each explanation of an execution cites the log index that it is based on."
+            "schema",
+            "molecule.cli.authoring.schemas:app",
+            "Import, list, show and check the schemas of a repository.",
         ),
-        _CLUSTER,
-    ),
-    (
-        "approval",
-        "molecule.cli.commands.approval:app",
-        "List, approve and reject pending approvals.",
-        _CLUSTER,
-    ),
-    (
-        "connection",
-        "molecule.cli.commands.connection:app",
-        "Inspect, test, pause and rate-limit connections.",
-        _CLUSTER,
-    ),
-    (
-        "network",
-        "molecule.cli.network.commands:app",
-        "List, probe and export the hosts that processes depend on.",
-        _CLUSTER,
-    ),
-    (
-        "route",
-        "molecule.cli.commands.notification_route:app",
-        "Inspect and test notification routes.",
-        _CLUSTER,
-    ),
-    ("role", "molecule.cli.access.role:app", "Manage roles, and grant them.", _CLUSTER),
-    ("auth", "molecule.cli.access.auth:app", "Check permissions.", _CLUSTER),
-    (
-        "credential",
-        "molecule.cli.commands.credential:app",
-        "Manage the credentials that connections use.",
-        _CLUSTER,
-    ),
-    (
-        "login",
-        "molecule.cli.access.login:login",
         (
-            "Sign in to a cluster.\n\n"
-            "The password comes from a prompt or from standard input. Without a context file, "
-            "pass --url and --ca. Later commands use the session instead of the token file."
+            "connection",
+            "molecule.cli.commands.connection:app",
+            "Inspect, test, pause and rate-limit connections.",
         ),
-        _CLUSTER,
-    ),
-    ("logout", "molecule.cli.access.login:logout", "End the stored session.", _CLUSTER),
-    ("whoami", "molecule.cli.access.login:whoami", "Show your identity and roles.", _CLUSTER),
-    ("user", "molecule.cli.access.user:app", "Manage local users and their passwords.", _CLUSTER),
-    ("token", "molecule.cli.access.token:app", "Create, list and revoke API tokens.", _CLUSTER),
-    ("totp", "molecule.cli.access.totp:app", "List and reset second factors.", _CLUSTER),
-    ("session", "molecule.cli.access.session:app", "List and revoke sessions.", _CLUSTER),
-    ("scim", "molecule.cli.access.scim:app", "Show the users provisioned through SCIM.", _CLUSTER),
-    ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables.", _CLUSTER),
-    ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
-    (
-        "replication",
-        "molecule.cli.commands.replication:app",
-        "Inspect, compare and reload replicated tables.",
-        _CLUSTER,
-    ),
-    (
-        "trigger",
-        "molecule.cli.commands.trigger:app",
-        "Inspect, pause, fire and rewind triggers.",
-        _CLUSTER,
-    ),
-    ("bulk", "molecule.cli.commands.bulk:app", "Monitor and stop bulk actions.", _CLUSTER),
-    (
-        "deadletter",
-        "molecule.cli.commands.deadletter_actions:app",
-        "Inspect, redrive and discard dead letters.",
-        _CLUSTER,
-    ),
-    (
-        "repair",
-        "molecule.cli.repair.command:repair",
         (
-            "Deliver what failed executions and dead letters still owe.\n\n"
-            "Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a "
-            "person must decide about a failure."
+            "credential",
+            "molecule.cli.commands.credential:app",
+            "Manage the credentials that connections use.",
         ),
-        _CLUSTER,
-    ),
-    (
-        "trace",
-        "molecule.cli.diagnostics.trace:trace",
+        ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables."),
         (
-            "Show what happened to a record.\n\n"
-            "Finds every record with a business key from `options.track`. On a hub, it also "
-            "searches the sites. Exits with 1 if no record has the key."
+            "connector",
+            "molecule.cli.authoring.connector_import:app",
+            "Import an API, or start a connector package.",
         ),
-        _CLUSTER,
-    ),
-    (
-        "erase",
-        "molecule.cli.access.erase:erase",
         (
-            "Erase or export one person's data.\n\n"
-            "Shows a plan and asks before it erases. Executions are found only by a business key "
-            "from `options.track`, or by id. Exits with 1 if some data could not be erased."
+            "import",
+            "molecule.cli.authoring.boomi_import:app",
+            "Translate another product's integrations into process files.",
         ),
-        _CLUSTER,
-    ),
-    (
-        "retention",
-        "molecule.cli.commands.retention:app",
-        "Show storage use and purge old executions.",
-        _CLUSTER,
-    ),
-    ("site", "molecule.cli.hybrid.site:app", "Enrol and manage the sites of a hub.", _CLUSTER),
-    ("node", "molecule.cli.commands.node:app", "List, inspect and drain nodes.", _CLUSTER),
-    (
-        "ca",
-        "molecule.cli.install.ca:app",
-        "Manage the certificate authority and certificates.",
-        _CLUSTER,
-    ),
-    (
-        "cluster",
-        "molecule.cli.commands.cluster:app",
-        "Manage cluster status, membership and backups.",
-        _CLUSTER,
-    ),
-    (
-        "doctor",
-        "molecule.cli.diagnostics.doctor:doctor",
         (
-            "Check cluster health and suggest fixes.\n\n"
-            "Checks nodes, leadership, network links, clocks, certificates, disks, backups, "
-            "triggers, executions and connections. Exits with 1 if any check reports a fault."
+            "singer",
+            "molecule.cli.install.singer:app",
+            "Install Singer taps and targets on this machine.",
         ),
-        _CLUSTER,
     ),
-    (
-        "top",
-        "molecule.cli.diagnostics.top:top",
-        ("Show a live dashboard of the cluster.\n\nPress Ctrl-C to exit."),
-        _CLUSTER,
+    "Move changes to production": (
+        (
+            "environment",
+            "molecule.cli.access.environment:app",
+            "Inspect environments and set their policies.",
+        ),
+        (
+            "promotion",
+            "molecule.cli.access.promotion:app",
+            "Review, approve and reject requested deployments.",
+        ),
+        (
+            "export",
+            "molecule.cli.authoring.export:export",
+            (
+                "Export an environment's processes to a folder.\n\n"
+                "Running `molecule apply` on the exported files changes nothing."
+            ),
+        ),
     ),
-    (
-        "support",
-        "molecule.cli.diagnostics.support_bundle:app",
-        "Collect diagnostics for a bug report.",
-        _CLUSTER,
+    "Find out what happened": (
+        (
+            "trace",
+            "molecule.cli.diagnostics.trace:trace",
+            (
+                "Show what happened to a record.\n\n"
+                "Finds every record with a business key from `options.track`. On a hub, it also "
+                "searches the sites. Exits with 1 if no record has the key."
+            ),
+        ),
+        (
+            "balance",
+            "molecule.cli.diagnostics.balance:balance",
+            "Account for the records of an execution, or of each day.",
+        ),
+        (
+            "top",
+            "molecule.cli.diagnostics.top:top",
+            ("Show a live dashboard of the cluster.\n\nPress Ctrl-C to exit."),
+        ),
+        ("alert", "molecule.cli.commands.alert:app", "List, acknowledge, silence and test alerts."),
+        (
+            "route",
+            "molecule.cli.commands.notification_route:app",
+            "Inspect and test notification routes.",
+        ),
     ),
-    (
-        "standby",
-        "molecule.cli.commands.standby.commands:app",
-        "Monitor the standby location, and move the cluster to it.",
-        _CLUSTER,
+    "Control running work": (
+        (
+            "trigger",
+            "molecule.cli.commands.trigger:app",
+            "Inspect, pause, fire and rewind triggers.",
+        ),
+        (
+            "deadletter",
+            "molecule.cli.commands.deadletter_actions:app",
+            "Inspect, redrive and discard dead letters.",
+        ),
+        (
+            "approval",
+            "molecule.cli.commands.approval:app",
+            "List, approve and reject pending approvals.",
+        ),
+        ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues."),
+        (
+            "replication",
+            "molecule.cli.commands.replication:app",
+            "Inspect, compare and reload replicated tables.",
+        ),
+        ("bulk", "molecule.cli.commands.bulk:app", "Monitor and stop bulk actions."),
     ),
-    (
-        "upgrade",
-        "molecule.cli.commands.upgrade:app",
-        "Check, monitor and finalize a rolling upgrade.",
-        _CLUSTER,
+    "Sign in and manage access": (
+        (
+            "login",
+            "molecule.cli.access.login:login",
+            (
+                "Sign in to a cluster.\n\n"
+                "The password comes from a prompt or from standard input. Without a context file, "
+                "pass --url and --ca. Later commands use the session instead of the token file."
+            ),
+        ),
+        ("logout", "molecule.cli.access.login:logout", "End the stored session."),
+        ("whoami", "molecule.cli.access.login:whoami", "Show your identity and roles."),
+        ("user", "molecule.cli.access.user:app", "Manage local users and their passwords."),
+        ("role", "molecule.cli.access.role:app", "Manage roles, and grant them."),
+        ("token", "molecule.cli.access.token:app", "Create, list and revoke API tokens."),
+        ("auth", "molecule.cli.access.auth:app", "Check permissions."),
+        ("session", "molecule.cli.access.session:app", "List and revoke sessions."),
+        ("totp", "molecule.cli.access.totp:app", "List and reset second factors."),
+        ("scim", "molecule.cli.access.scim:app", "Show the users provisioned through SCIM."),
     ),
-    (
-        "alert",
-        "molecule.cli.commands.alert:app",
-        "List, acknowledge, silence and test alerts.",
-        _CLUSTER,
+    "Audit and erase data": (
+        ("audit", "molecule.cli.access.audit:app", "List, verify and export the audit log."),
+        (
+            "erase",
+            "molecule.cli.access.erase:erase",
+            (
+                "Erase or export one person's data.\n\n"
+                "Shows a plan and asks before it erases. Executions are found only by a business "
+                "key from `options.track`, or by id. Exits with 1 if some data could not be erased."
+            ),
+        ),
+        (
+            "retention",
+            "molecule.cli.commands.retention:app",
+            "Show storage use and purge old executions.",
+        ),
     ),
-    (
-        "chaos",
-        "molecule.chaos.command_line.commands:app",
-        "Inject faults and check the cluster's guarantees.",
-        _CLUSTER,
+    "Install and operate a cluster": (
+        (
+            "doctor",
+            "molecule.cli.diagnostics.doctor:doctor",
+            (
+                "Check cluster health and suggest fixes.\n\n"
+                "Checks nodes, leadership, network links, clocks, certificates, disks, backups, "
+                "triggers, executions and connections. Exits with 1 if any check reports a fault."
+            ),
+        ),
+        (
+            "cluster",
+            "molecule.cli.commands.cluster:app",
+            "Manage cluster status, membership and backups.",
+        ),
+        ("node", "molecule.cli.commands.node:app", "List, inspect and drain nodes."),
+        (
+            "server",
+            "molecule.cli.server.commands:app",
+            "Set up this Linux server as a node under systemd.",
+        ),
+        (
+            "serve",
+            "molecule.cli.local.serve:serve",
+            (
+                "Run one node in the foreground.\n\n"
+                "Use this on servers, under systemd or in a container. To try Molecule on one "
+                "machine, use `molecule up` instead."
+            ),
+        ),
+        (
+            "upgrade",
+            "molecule.cli.commands.upgrade:app",
+            "Check, monitor and finalize a rolling upgrade.",
+        ),
+        ("site", "molecule.cli.hybrid.site:app", "Enrol and manage the sites of a hub."),
+        (
+            "standby",
+            "molecule.cli.commands.standby.commands:app",
+            "Monitor the standby location, and move the cluster to it.",
+        ),
+        (
+            "network",
+            "molecule.cli.network.commands:app",
+            "List, probe and export the hosts that processes depend on.",
+        ),
+        ("ca", "molecule.cli.install.ca:app", "Manage the certificate authority and certificates."),
+        (
+            "support",
+            "molecule.cli.diagnostics.support_bundle:app",
+            "Collect diagnostics for a bug report.",
+        ),
+        (
+            "pod",
+            "molecule.cli.install.helm_pod_commands:app",
+            "Run the Helm chart's tasks inside a pod.",
+        ),
     ),
-)
+    "Test failover, and other tools": (
+        (
+            "demo",
+            "molecule.demo.command:demo",
+            (
+                "Run a failover demo on a local cluster.\n\n"
+                "The demo breaks nodes while executions are running, then checks that every "
+                "execution finished exactly once. Exits with 0 if so, and with 1 otherwise."
+            ),
+        ),
+        (
+            "chaos",
+            "molecule.chaos.command_line.commands:app",
+            "Inject faults and check the cluster's guarantees.",
+        ),
+        (
+            "version",
+            "molecule.cli.commands.version:version",
+            "Show the Molecule and Python versions.",
+        ),
+        (
+            "completion",
+            "molecule.cli.local.completion:completion",
+            (
+                "Print a completion script for bash, zsh or fish.\n\n"
+                "Save the script in the shell's completion folder, and again after each upgrade."
+            ),
+        ),
+    ),
+}
 
 app = App(
     name="molecule",
@@ -374,8 +333,11 @@ app = App(
     suppress_keyboard_interrupt=False,
     default_parameter=Parameter(negative="", show_default=False),
 )
-for _name, _place, _help, _group in _COMMANDS:
-    app.command(_place, name=_name, help=_help, group=_group)
+for _task, _commands in _COMMANDS.items():
+    _group = Group.create_ordered(_task)
+    for _position, (_name, _place, _help) in enumerate(_commands):
+        app.command(_place, name=_name, help=_help, group=_group, sort_key=_position)
+app["--help"].group = app["--version"].group = _group
 
 
 def main(tokens: Sequence[str] | None = None) -> int:

@@ -11,6 +11,7 @@ const PROCESS = `molecule: 2
 process: orders
 owner: shop@example.com
 trigger: {type: schedule, every: 5s}
+options: {track: {number: number}}
 steps:
   - {id: order, type: map, to: {source: $environment.name}}
   - {id: send, type: http.request, connection: shop, method: POST, path: /orders, timeout: 30s}
@@ -95,4 +96,10 @@ test("a first promotion asks for its connection and its trigger", async ({
   await sidebar.getByText("Environments").click();
   await expect(page.getByRole("link", { name: "Trigger off" })).toBeVisible();
   await expect(page.getByText("In sync")).toHaveCount(0);
+
+  molecule(["execution", "submit", "orders", "--input", '{"number": "SO-4711"}', "--wait", "30s"]);
+  await field("Find anything").fill("SO-4711");
+  await page.keyboard.press("Enter");
+  await expect(page).toHaveURL(/executions\/e/);
+  await expect(page.getByText(/^v1 \(.*admin\)$/)).toBeVisible();
 });

@@ -76,7 +76,7 @@ test("an operator repairs a load and corrects its rows", async ({
   await user.press("Review corrections");
   await expect(page.getByText("Continues at step check")).toHaveCount(2);
   await expectAccessible(page);
-  await user.press("Redrive 2 rows");
+  await user.press("Repair 2 rows");
   await expect(page.getByRole("dialog").getByRole("link", { name: "Completed" })).toHaveCount(2);
 
   // This also changes the rows that the grid has redriven, which must not be sent again.

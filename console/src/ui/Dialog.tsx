@@ -43,6 +43,8 @@ interface ActionProps<Value> {
   requiresReason?: boolean;
   /** Disables the confirming button, for example until a plan has been shown. */
   isBlocked?: boolean;
+  /** Whether the dialog has fields that resolve its errors, so that an edit clears the error. */
+  clearsErrorOnEdit?: boolean;
   run: (reason: string) => Promise<Value>;
   /** The message that confirms success. */
   done: string | ((value: Value) => string);
@@ -78,6 +80,7 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
     <Dialog title={title} size={size} onClose={onClose}>
       <form
         className="stack"
+        onChange={props.clearsErrorOnEdit && action.isError ? action.reset : undefined}
         onSubmit={(event) => {
           event.preventDefault();
           event.stopPropagation();

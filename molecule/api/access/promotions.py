@@ -32,6 +32,8 @@ class ProcessChangeShape(OpenShape):
     trigger_on: bool
     previous_version: str
     trigger_was_on: bool
+    version_number: int = 0
+    previous_number: int = 0
 
 
 class ChangeSetShape(OpenShape):

@@ -39,6 +39,7 @@ class PlannedProcess(OpenShape):
     change: str
     version: str
     active_version: str
+    active_number: int = 0
     has_trigger: bool
     trigger_on: bool
     trigger_was_on: bool

@@ -128,7 +128,7 @@ def _print_change(change: Mapping[str, Any], shared: CommonOptions) -> None:
 def _describe(change: Mapping[str, Any]) -> str:
     parts = ["settings"] if change["changes_settings"] else []
     for item in change["processes"]:
-        version = item["version"][: output.SHORT_VERSION_LENGTH]
+        version = output.format_version(item["version"], item.get("version_number"))
         text = f"{item['process']} {version or 'deleted'}"
         if version and item["trigger_on"] != item["trigger_was_on"]:
             text += f" (trigger {'on' if item['trigger_on'] else 'off'})"

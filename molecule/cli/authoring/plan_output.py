@@ -109,7 +109,7 @@ def _row(process: Mapping[str, Any]) -> dict[str, str]:
         "process": process["process"],
         "change": process["change"],
         "version": process["version"],
-        "was": process["active_version"][: output.SHORT_VERSION_LENGTH],
+        "was": output.format_version(process["active_version"], process.get("active_number")),
         "trigger": trigger if has_any else "",
         "listener": _transition(process["listener_was"] or "-", process["listener"] or "-")
         if is_deployed

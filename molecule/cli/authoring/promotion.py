@@ -43,7 +43,7 @@ def promote(
     version: Annotated[
         str,
         Parameter(
-            help="Fail unless this version (hash or prefix) is still the one active in --from."
+            help="Fail unless this version (v3, or a hash) is still the one active in --from."
         ),
     ] = "",
     trigger: Annotated[
@@ -62,7 +62,7 @@ def promote(
 ) -> None:
     """Activate in one environment the version that is active in another."""
     body: dict[str, Any] = {"from_environment": from_, "environment": to}
-    body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
+    body |= non_empty(version=version_lookup.hash_prefix(shared, process, version), reason=reason)
     if trigger:
         body["trigger_on"] = trigger == "on"
     body |= conflicts.body()
@@ -82,7 +82,7 @@ def rollback(
     to: Annotated[
         str,
         Parameter(
-            help="Version to activate (hash or prefix). Default: the previously active version."
+            help="Version to activate (v3, or a hash). Default: the previously active version."
         ),
     ] = "",
     reason: _Reason = "",
@@ -91,7 +91,9 @@ def rollback(
 ) -> None:
     """Reactivate the previous version of a process."""
     body = non_empty(
-        environment=environment, version=version_lookup.validate_prefix(to), reason=reason
+        environment=environment,
+        version=version_lookup.hash_prefix(shared, process, to),
+        reason=reason,
     )
     _activate(routes.ROLL_BACK.request(f"roll back {process}", process, body=body), file, shared)
 

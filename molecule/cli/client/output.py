@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from cyclopts import Parameter
 
@@ -64,7 +64,10 @@ def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> No
     if not rows:
         print_status("none")
         return
-    cells = [[format_value(column, row.get(column)) for column in columns] for row in rows]
+    cells = [
+        [format_value(column, row.get(column)) for column in columns]
+        for row in map(_with_version_numbers, rows)
+    ]
     if len(rows) > _LAID_OUT_ROWS_MAX and _print_padded([list(map(_heading, columns)), *cells]):
         return
     from rich.box import SIMPLE_HEAD
@@ -93,6 +96,7 @@ def _print_padded(rows: Sequence[Sequence[str]]) -> bool:
 
 def print_fields(record: Mapping[str, Any]) -> None:
     """Print an object with one field per line, and nested lists indented under their names."""
+    record = _with_version_numbers(record)
     width = max((len(units.label(name)) for name in record), default=0)
     for name, value in record.items():
         if name == "documents" and isinstance(value, list):
@@ -108,12 +112,32 @@ def print_fields(record: Mapping[str, Any]) -> None:
 
 
 def _format_list_item(item: Mapping[str, Any]) -> str:
-    fields = [format_field(key, inner) for key, inner in item.items()]
+    fields = [format_field(key, inner) for key, inner in _with_version_numbers(item).items()]
     line = ", ".join(fields)
     if len(line) <= _PIPE_WIDTH:
         return line
     # In a long item, omit the empty fields so that the others stand out.
     return "\n    ".join(field for field in fields if not field.endswith("=-"))
+
+
+class _NumberedVersion(NamedTuple):
+    version: str
+    number: int
+
+
+def _with_version_numbers(record: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Merge the number of each process version into the field that has its hash."""
+    merged = dict(record)
+    for name in _VERSION_FIELDS & record.keys():
+        if number := merged.pop(f"{name}_number", 0):
+            merged[name] = _NumberedVersion(record[name], number)
+    return merged
+
+
+def format_version(version: str, number: int | None) -> str:
+    """Format a process version as its number, if it has one, and the start of its hash."""
+    prefix = version[:SHORT_VERSION_LENGTH]
+    return f"v{number} ({prefix})" if number else prefix
 
 
 def format_field(name: str, value: Any) -> str:
@@ -131,6 +155,8 @@ def format_value(name: str, value: Any) -> str:
         return format_timestamp(value)
     if isinstance(value, int | float):
         return units.format_quantity(name, value) or str(value)
+    if isinstance(value, _NumberedVersion):
+        return format_version(*value)
     if name in _VERSION_FIELDS and isinstance(value, str):
         return value[:SHORT_VERSION_LENGTH]
     if name == "value" and isinstance(value, Mapping | list):

@@ -1,4 +1,4 @@
-"""Resolve a process version from a hash prefix or the environment where it is active."""
+"""Resolve a process version from its number, a hash prefix or an environment that runs it."""
 
 import re
 from collections.abc import Mapping
@@ -10,9 +10,11 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.client import routes
 
 if TYPE_CHECKING:
+    from molecule.cli.client.options import CommonOptions
     from molecule.model.responses.processes import DeploymentShape, ProcessShape
 
 _HASH_PREFIX: Final = re.compile(r"[0-9a-f]{6,64}")
+_NUMBER: Final = re.compile(r"v[0-9]+")
 
 
 def fetch_process(cluster: ClusterClient, process: str) -> "ProcessShape":
@@ -21,13 +23,35 @@ def fetch_process(cluster: ClusterClient, process: str) -> "ProcessShape":
     return cluster.request(call).value
 
 
+def origin(cluster: ClusterClient, process: object, version: object) -> dict[str, object]:
+    """Return the number, date and author of a version as table fields, if they can be read."""
+    if not version:
+        return {}
+    try:
+        call = routes.GET_PROCESS.request(f"show {process}", str(process))
+        versions = cluster.request(call).value["versions"]
+    except Failure:
+        return {}  # The caller may lack `process.read`.
+    for entry in versions:
+        if entry["version"] == version:
+            return {
+                "version_number": entry.get("version_number"),
+                "version_created_at_ms": entry["put_at_ms"],
+                "version_author": entry["actor"],
+            }
+    return {}
+
+
 def resolve_version(description: "ProcessShape", reference: str) -> str:
-    """Return the version identified by an environment name or a hash prefix."""
+    """Return the version identified by an environment name, a number or a hash prefix."""
     active = {entry["environment"]: entry["version"] for entry in description["deployments"]}
     if reference in active:
         return active[reference]
-    all_versions = [entry["version"] for entry in description["versions"]]
-    matches = [version for version in all_versions if version.startswith(reference)]
+    matches = [
+        entry["version"]
+        for entry in description["versions"]
+        if entry["version"].startswith(reference) or reference == f"v{entry.get('version_number')}"
+    ]
     if len(matches) == 1:
         return matches[0]
     process = description["process"]
@@ -44,11 +68,23 @@ def resolve_version(description: "ProcessShape", reference: str) -> str:
     )
 
 
+def hash_prefix(shared: "CommonOptions", process: str, text: str) -> str:
+    """Return the hash of a version number such as `v3`, or else `text` as a validated prefix."""
+    if not _NUMBER.fullmatch(text):
+        return validate_prefix(text)
+    with shared.cluster() as cluster:
+        description = fetch_process(cluster, process)
+    # An environment that is named like a number must not stand in for it.
+    others = [each for each in description["deployments"] if each["environment"] != text]
+    return resolve_version({**description, "deployments": others}, text)
+
+
 def validate_prefix(text: str) -> str:
     """Return `text` if it is empty or a valid version prefix, else raise a usage `Failure`."""
     if text and not _HASH_PREFIX.fullmatch(text):
         raise Failure(
-            f"{text} is not a valid version: use at least the first six characters of its hash",
+            f"{text} is not a valid version: use its number, such as v3, or at least the "
+            "first six characters of its hash",
             hint="see: molecule process show NAME",
             code=ExitCode.WRONG_USAGE,
         )

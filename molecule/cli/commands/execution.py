@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client import bulk_actions, input_documents, load_progress, output
+from molecule.cli.client import bulk_actions, input_documents, load_progress, output, version_lookup
 from molecule.cli.client.api_client import ApiResponse, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import (
@@ -266,6 +266,7 @@ def show(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> None:
         if shared.output == "table" and (progress := load_progress.fetch(cluster, execution)):
             view |= _progress_fields(cluster, execution, progress)
         if shared.output == "table":
+            view |= version_lookup.origin(cluster, view.get("process"), view.get("version"))
             view["balance"] = _describe_balance(cluster, execution)
     if shared.output == "table":
         view = {

@@ -123,7 +123,7 @@ _ENVIRONMENT_HELP: Final = (
 )
 _COLUMNS: Final = (
     *("process", "environment", "version", "has_trigger", "trigger_state", "trigger_node"),
-    *("trigger_failures", "pause_mode", "activated_at_ms"),
+    *("trigger_failures", "pause_mode", "activated_at_ms", "actor"),
 )
 _PAUSE_COLUMNS: Final = ("process", "environment", "pause_mode", "paused_by", "pause_reason")
 _LOG_LEVEL_COLUMNS: Final = ("process", "environment", "log_level", "log_level_until_ms")

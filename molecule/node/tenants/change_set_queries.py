@@ -5,6 +5,7 @@ from dataclasses import asdict
 
 from molecule.access import policy
 from molecule.access.grants import Resource
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.operations import promotions
 from molecule.model.operations.deployments import EXPORT_FILES
@@ -104,5 +105,12 @@ def summary(
         "decided_at_ms": change.decided_at_ms,
         "decision_reason": change.decision_reason,
         "changes_settings": change.content.changes_settings,
-        "processes": [asdict(item) for item in processes],
+        "processes": [
+            {
+                **asdict(item),
+                "version_number": version_numbers.find(state, item.process, item.version),
+                "previous_number": version_numbers.find(state, item.process, item.previous_version),
+            }
+            for item in processes
+        ],
     }

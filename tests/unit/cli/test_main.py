@@ -29,6 +29,11 @@ def test_help_lists_every_command(shell: Shell) -> None:
     assert [name for name in groups if f"│ {name} " not in result.stdout] == []
 
 
+def test_help_starts_with_the_commands_that_everyone_needs(shell: Shell) -> None:
+    rows = [line.split()[1] for line in shell.run("--help").stdout.splitlines() if line[:1] == "│"]
+    assert rows[:3] == ["up", "console", "apply"]
+
+
 def test_help_imports_no_command_and_nothing_heavy() -> None:
     code = (
         "import sys\n"

@@ -10,6 +10,7 @@ import { useStepSample } from "../samples/SampleProvider";
 import { Combo } from "./Combo";
 import { ConditionBuilder } from "./conditions/ConditionBuilder";
 import { FormContext } from "./context";
+import { choiceLabel } from "./choiceLabels";
 import type { ControlProps } from "./context";
 import { fromText } from "./editors";
 import styles from "./forms.module.css";
@@ -110,7 +111,12 @@ export function AmountControl(props: ControlProps & { isDuration: boolean }) {
 export function ChoiceControl(props: ControlProps & { choices: readonly string[] }) {
   const { schema, choices, isRequired, onChange } = props;
   const value = asText(props.value);
-  const nameOf = (choice: string) => schema.choiceLabels?.[choice] ?? choice;
+  // The choices of a template belong to an imported API, and keep their spelling.
+  const plain = (choice: string) =>
+    schema["x-kind"] === "template"
+      ? choice
+      : (choiceLabel(String(props.path.at(-1)), choice) ?? choice.replaceAll("_", " "));
+  const nameOf = (choice: string) => schema.choiceLabels?.[choice] ?? plain(choice);
   const fallback =
     schema.default == null
       ? nameOf("") || "Not set"
@@ -124,7 +130,7 @@ export function ChoiceControl(props: ControlProps & { choices: readonly string[]
     >
       <option value="">{isRequired ? "Choose…" : fallback}</option>
       {[...new Set([...choices, value])].filter(Boolean).map((choice) => (
-        <option key={choice} value={choice}>
+        <option key={choice} value={choice} title={choice}>
           {nameOf(choice)}
         </option>
       ))}

@@ -81,6 +81,13 @@ function fold(fields: FormField[], pinned: readonly string[]): [FormField[], For
   return [fields.filter((field) => !folded.includes(field)), folded];
 }
 
+function labelled(owner: { type: string; kind: string }) {
+  return (field: FormField): FormField => ({
+    ...field,
+    schema: { label: fieldLabel(owner, field.name), ...field.schema },
+  });
+}
+
 function withoutHint(field: FormField): FormField {
   return { ...field, schema: { ...field.schema, description: undefined } };
 }
@@ -103,12 +110,7 @@ export function componentSections(
     ({ name }) => component.common_fields.includes(name) && !component.fields.properties?.[name],
   );
   const named = (names: string[]) =>
-    common
-      .filter(({ name }) => names.includes(name))
-      .map((field) => ({
-        ...field,
-        schema: { label: fieldLabel(component, field.name), ...field.schema },
-      }));
+    common.filter(({ name }) => names.includes(name)).map(labelled(component));
   const grouped = [...IDENTITY, ...Object.values(COMMON_SECTIONS).flat()];
   const known = [...STRUCTURE, ...component.common_fields];
   return [
@@ -121,13 +123,16 @@ export function componentSections(
     })),
     { title: "More settings", fields: more },
     ...Object.entries(COMMON_SECTIONS).map(([title, names]) => ({ title, fields: named(names) })),
-    { title: "Effects", fields: common.filter(({ name }) => !grouped.includes(name)) },
+    {
+      title: "Effects",
+      fields: common.filter(({ name }) => !grouped.includes(name)).map(labelled(component)),
+    },
   ].filter((section) => section.fields.length);
 }
 
 export function processSections(catalog: Catalog, value: Record<string, unknown>): Section[] {
   const options = [
-    ...fieldsOf(catalog.options, value.options),
+    ...fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" })),
     ...unknownFields(value.options, [catalog.options]),
   ];
   return [

@@ -21,6 +21,8 @@ interface Props {
   environment: string;
   /** The connection to change. Without it, the dialog adds one. */
   name?: string;
+  /** Whether a version that is about to be deployed brings its own copy of the connection's file. */
+  isFileFixed?: boolean;
   onClose: () => void;
 }
 
@@ -50,13 +52,14 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
   const users = dependencies.uses
     .filter((use) => use.environment === environment && use.connection === name)
     .map((use) => use.process);
+  const isFileFixed = props.isFileFixed || users.length > 0;
   const needsApproval = items.some(
     (each) => each.environment === environment && each.promotion_rule?.includes("approval"),
   );
 
   async function save(connection: Connection, changed: Files) {
     // A deployed process contains the connection's file, so only the environment's may change.
-    const fixed = users.length > 0 && { [connection.path]: files[connection.path]! };
+    const fixed = isFileFixed && { [connection.path]: files[connection.path]! };
     const base_files =
       base && Object.fromEntries(Object.entries(base).filter(([path]) => path in changed));
     if (!items.some((each) => each.environment === environment))
@@ -110,7 +113,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
             <ConnectionEditor
               {...{ catalog, environment, takenNames }}
               existing={existing && { ...existing, text: base![existing.path]! }}
-              isFileFixed={users.length > 0}
+              isFileFixed={isFileFixed}
               saveLabel={needsApproval ? "Request approval" : undefined}
               onSave={save}
               onCancel={onClose}

@@ -4,10 +4,10 @@ import { request } from "@/api/client";
 import { useRead } from "@/api/queries";
 import { useCaller } from "@/app/session";
 import { ActionButton, Badge, Card, DataTable, Facts, Loaded, Notice, Page, Time } from "@/ui";
-import { DiffView } from "@/ui/DiffView";
 import { Subject } from "@/ui/Subject";
 import { ChangeStatus, describeChange, VersionChange } from "./changes";
 import type { Change } from "./changes";
+import { Review } from "./review/Review";
 import { CONDITIONS } from "./stages";
 
 const OPEN = ["pending", "outdated", "approved"];
@@ -39,8 +39,14 @@ export default function ChangePage() {
               </Notice>
             )}
             <Summary change={change} />
-            <Card title="Changes to files">
-              <DiffView diff={diff} empty="No file changes." />
+            <Card title="Changes">
+              <Review
+                diff={diff}
+                replaced={change.processes
+                  .filter((each) => each.previous_number)
+                  .map(({ process, previous_version }) => ({ process, version: previous_version }))}
+                empty="No file changes."
+              />
             </Card>
           </>
         )}

@@ -1,8 +1,8 @@
 import { useState } from "react";
 import { useRead } from "@/api/queries";
 import { Dialog, Loaded, Select } from "@/ui";
-import { DiffView } from "@/ui/DiffView";
 import { useVersions } from "@/ui/Version";
+import { Review } from "./review/Review";
 import type { Deployment } from "./stages";
 
 export function VersionDiff({ process, from, to }: { process: string; from?: string; to: string }) {
@@ -13,7 +13,13 @@ export function VersionDiff({ process, from, to }: { process: string; from?: str
   );
   return (
     <Loaded query={query}>
-      {({ diff }) => <DiffView diff={diff} empty="Both sides are the same version." />}
+      {({ diff }) => (
+        <Review
+          diff={diff}
+          replaced={[{ process, version: from ?? "" }]}
+          empty="Both sides are the same version."
+        />
+      )}
     </Loaded>
   );
 }

@@ -15,6 +15,7 @@ interface Props<Result> {
   /** Whether the change may skip the rule, as a rollback to an approved version does. */
   maySkipRule?: boolean;
   isBlocked?: boolean;
+  clearsErrorOnEdit?: boolean;
   run: (reason: string, tests: Files) => Promise<Result>;
   onClose: () => void;
   children: ReactNode;

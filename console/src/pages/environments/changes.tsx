@@ -2,7 +2,7 @@ import type { Schema } from "@/api/client";
 import { Badge } from "@/ui";
 import type { Tone } from "@/ui";
 import { plural } from "@/ui/format";
-import { shortVersion } from "./stages";
+import { Version, versionName } from "@/ui/Version";
 
 /** A promotion request or a past deployment. */
 export type Change = Schema<"ChangeSetShape">;
@@ -34,12 +34,25 @@ export function describeChange({ action, processes }: Change): string {
   return `${VERBS[action] ?? "Deploy"} ${subject}`;
 }
 
-export function VersionChange({ version, previous_version }: Schema<"ProcessChangeShape">) {
-  const before = previous_version === version ? "" : shortVersion(previous_version) || "new";
+export function VersionChange(change: Schema<"ProcessChangeShape">) {
+  const { version, version_number, previous_version, previous_number } = change;
+  const before =
+    previous_version === version ? "" : versionName(previous_version, previous_number) || "new";
   return (
-    <span className="mono">
+    <span title={version}>
       {before && <span className="muted">{before} → </span>}
-      {shortVersion(version) || "removed"}
+      {versionName(version, version_number) || "removed"}
     </span>
+  );
+}
+
+/** Describe a version that gets its number only when it is deployed. */
+export function PlannedVersion({ process, version, active_version }: Schema<"PlannedProcess">) {
+  if (!active_version) return "New";
+  return (
+    <>
+      {version === active_version ? "Stays" : "Replaces"}{" "}
+      <Version process={process} version={active_version} />
+    </>
   );
 }

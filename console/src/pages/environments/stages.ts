@@ -14,10 +14,6 @@ export function byStage<E extends { environment: string }>(environments: readonl
   return [...environments].sort((a, b) => stage(a) - stage(b));
 }
 
-export function shortVersion(version: string): string {
-  return version.slice(0, 8);
-}
-
 /** The conditions of a promotion rule. */
 export const CONDITIONS: Record<string, { label: string; meaning: string }> = {
   approval: { label: "Approval", meaning: "A second user approves each deployment" },

@@ -151,8 +151,8 @@ export function BulkActions() {
             columns={COLUMNS}
             empty={
               <EmptyState icon={Layers} title="No bulk actions yet">
-                When you repair a group of failures or redrive many dead letters, follow the
-                progress here. The cluster carries on even if you close this page or a node dies.
+                When you repair a group of failures or many dead letters, follow the progress here.
+                The cluster carries on even if you close this page or a node dies.
               </EmptyState>
             }
           />

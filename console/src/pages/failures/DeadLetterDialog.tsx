@@ -20,7 +20,7 @@ interface Props {
 
 export function DeadLetterState({ state }: Pick<DeadLetter, "state">) {
   if (state === "open") return <Badge tone="warning">Open</Badge>;
-  return state === "redriven" ? <Badge tone="success">Redriven</Badge> : <Badge>Discarded</Badge>;
+  return state === "redriven" ? <Badge tone="success">Sent again</Badge> : <Badge>Discarded</Badge>;
 }
 
 /** Inspect a dead letter, edit its document, and redrive or discard it. */
@@ -54,7 +54,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
           Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,
           "Resolved by": deadLetter.settled_by,
           Reason: deadLetter.reason,
-          "Redriven as": redrivenAs && <ExecutionLink id={redrivenAs} />,
+          "Sent again as": redrivenAs && <ExecutionLink id={redrivenAs} />,
         }}
       />
       <form
@@ -79,11 +79,11 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
               done="The dead letter was discarded."
             >
               <p>
-                The document can never be redriven. Any concurrency key that it holds is released.
+                The document can never be repaired. Any concurrency key that it holds is released.
               </p>
             </ActionButton>
             <Button type="submit" variant="primary" need={needs("deadletter.redrive", deadLetter)}>
-              Review redrive
+              Review repair
             </Button>
           </div>
         )}
@@ -92,6 +92,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
         <RedriveDialog
           id={id}
           edit={edit}
+          process={deadLetter.process}
           onRedriven={onClose}
           onClose={() => setRedriving(false)}
         />
@@ -149,7 +150,7 @@ function Document({ deadLetter, edit, onEdit }: DocumentProps) {
             )}
           </div>
           <JsonView label="Document" value={original?.value} />
-          {redriven && <h3>As edited for the redrive</h3>}
+          {redriven && <h3>As edited for the repair</h3>}
           {redriven && <JsonView label="Edited document" value={redriven.value} />}
         </>
       )}

@@ -38,7 +38,7 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
         </Button>
       )}
       <BulkButton small action="discard" label="Discard all" filter={shown} />
-      <BulkButton small action="redrive" label="Redrive all" filter={shown} />
+      <BulkButton small action="redrive" label="Repair these" filter={shown} />
     </>
   );
   // A page can be empty and still have a next one, because each request scans a limited number.
@@ -48,8 +48,8 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
     </p>
   ) : (
     <EmptyState icon={MailCheck} title="No dead letters match">
-      A dead letter is a document that failed and was kept. You can correct it and redrive it from
-      the step where it stopped.
+      A dead letter is a document that failed and was kept. You can correct it and send it again
+      from the step where it stopped.
     </EmptyState>
   );
   return (

@@ -5,7 +5,7 @@ import { DeadLetterTable } from "./DeadLetterTable";
 
 const STATES = [
   { value: "open", label: "Open" },
-  { value: "redriven", label: "Redriven" },
+  { value: "redriven", label: "Sent again" },
   { value: "discarded", label: "Discarded" },
   { value: "all", label: "All states" },
 ];

@@ -5,6 +5,7 @@ import { parseJson } from "@/api/json";
 import { READ_ONCE } from "@/api/queries";
 import { sentence } from "@/pages/executions/execution";
 import { ActionDialog, Checkbox, Loaded, Notice } from "@/ui";
+import { Version } from "@/ui/Version";
 import { Consents } from "./Consents";
 import type { Consent } from "./Consents";
 
@@ -12,6 +13,7 @@ const FIRST_STEP = "/";
 
 interface Props {
   id: string;
+  process: string;
   /** The edited document as valid JSON, if it was edited. */
   edit: string | undefined;
   onRedriven: () => void;
@@ -19,7 +21,7 @@ interface Props {
 }
 
 /** Show the plan of a redrive, and carry it out. */
-export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
+export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props) {
   const [isFromStart, setFromStart] = useState(false);
   const [consent, setConsent] = useState<Consent>({});
   const send = (fields: { plan?: boolean; reason?: string }) =>
@@ -40,8 +42,8 @@ export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
   });
   return (
     <ActionDialog
-      label="Redrive"
-      title="Redrive this dead letter?"
+      label="Repair"
+      title="Repair this dead letter?"
       isBlocked={preview.data?.plan?.refused !== ""}
       isDestructive={consent.repeat || consent.overwrite}
       run={async (reason) => {
@@ -49,19 +51,19 @@ export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
         onRedriven();
         return redriven;
       }}
-      done={(redriven) => `Redriven as execution ${redriven.redriven_as}.`}
+      done={(redriven) => `Sent again as execution ${redriven.redriven_as}.`}
       onClose={onClose}
     >
       <Loaded query={preview}>
         {({ plan }) =>
           plan?.refused ? (
-            <Notice tone="danger" title="This redrive would be rejected">
+            <Notice tone="danger" title="This repair would be rejected">
               {sentence(plan.refused)}
             </Notice>
           ) : (
             <Notice title="Plan">
-              A new execution of version <code>{plan?.version?.slice(0, 12)}</code> takes the{" "}
-              {edit === undefined ? "original" : "edited"} document and starts at{" "}
+              A new execution of version <Version process={process} version={plan?.version ?? ""} />{" "}
+              takes the {edit === undefined ? "original" : "edited"} document and starts at{" "}
               {plan?.begins_at === FIRST_STEP
                 ? "the first step."
                 : `step ${plan?.begins_at}. Earlier steps are not repeated.`}

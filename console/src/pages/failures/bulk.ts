@@ -10,7 +10,7 @@ export const BULK_ACTIONS = {
   release: { ...EXECUTIONS, verb: "Release", permission: "execution.release" },
   cancel: { ...EXECUTIONS, verb: "Cancel", permission: "execution.cancel", isDestructive: true },
   fail: { ...EXECUTIONS, verb: "Fail", permission: "execution.fail", isDestructive: true },
-  redrive: { ...DEAD_LETTERS, verb: "Redrive", permission: "deadletter.redrive" },
+  redrive: { ...DEAD_LETTERS, verb: "Repair", permission: "deadletter.redrive" },
   discard: {
     ...DEAD_LETTERS,
     verb: "Discard",

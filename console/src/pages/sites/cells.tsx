@@ -4,10 +4,10 @@ import { Clock } from "lucide-react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { useCan } from "@/app/session";
-import { shortVersion } from "@/pages/environments/stages";
 import { Badge } from "@/ui";
 import type { Column, Tone } from "@/ui";
 import { capitalize, formatCount, formatRelative } from "@/ui/format";
+import { Version } from "@/ui/Version";
 import { DEPLOYMENT_STATES, labelPairs, LINK_STATES, TRUST_LEVELS } from "./sites";
 import type { Site } from "./sites";
 import styles from "./sites.module.css";
@@ -78,19 +78,19 @@ export function Count({ value, tone }: { value: number; tone?: Tone }) {
 
 /** Show the version that a site runs, and mark it if it is not the desired one. */
 export function ActualVersion(props: Schema<"RolloutProcess"> & { isKnown: boolean }) {
-  const { actual, desired, isKnown } = props;
+  const { process, actual, desired, isKnown } = props;
   if (!actual) return <span className="muted">{isKnown ? "Not deployed" : "Unknown"}</span>;
   return (
     <>
-      <code title={actual}>{shortVersion(actual)}</code>{" "}
+      <Version process={process} version={actual} />{" "}
       {actual !== desired && <Badge tone="warning">Differs</Badge>}
     </>
   );
 }
 
-export function DesiredVersion({ desired }: Schema<"RolloutProcess">) {
+export function DesiredVersion({ process, desired }: Schema<"RolloutProcess">) {
   if (!desired) return <span className="muted">Removed</span>;
-  return <code title={desired}>{shortVersion(desired)}</code>;
+  return <Version process={process} version={desired} />;
 }
 
 type Counts = Schema<"SiteCounts">;

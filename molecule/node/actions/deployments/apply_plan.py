@@ -13,6 +13,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
+from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.records.listener import Listener
 from molecule.definition.resources import stored_connections
@@ -252,6 +253,9 @@ class ApplyPlanner:
             "change": change,
             "version": built.version,
             "active_version": deployment.version if deployment else "",
+            "active_number": version_numbers.find(
+                state, built.process, deployment.version if deployment else ""
+            ),
             "has_trigger": built.options.has_trigger or wanted is not None,
             "trigger_on": built.trigger_on,
             "trigger_was_on": deployment.trigger_on if deployment else False,

@@ -93,3 +93,21 @@ def test_promote_offers_to_switch_the_trigger_on(shell: Shell, service: FakeGate
     assert "is off; repeat this command with `--trigger on`" in shell.run(*PROMOTE).stderr
     shell.run(*PROMOTE, "--trigger", "on")
     assert json.loads(service.calls[-1].json)["trigger_on"] is True
+
+
+def test_a_version_is_chosen_and_shown_by_its_number(
+    shell: Shell, service: FakeGatewayService
+) -> None:
+    versions = [
+        {"version": "ab" * 32, "version_number": 3},
+        {"version": "cd" * 32, "version_number": 31},
+    ]
+    service.resources["process/orders"] = {
+        "process": "orders",
+        "deployments": [],
+        "versions": versions,
+    }
+    service.resources["rollback/orders"] = DONE | {"version_number": 3}
+    assert "version      v3 (abababababab)\n" in shell.run(*ROLLBACK, "--to", "v3").stdout
+    assert json.loads(service.calls[-1].json)["version"] == "ab" * 32
+    assert "v4 does not identify a version" in shell.run(*ROLLBACK, "--to", "v4").stderr

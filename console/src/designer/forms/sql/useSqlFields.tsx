@@ -9,6 +9,7 @@ import { useColumns, useTables } from "../database";
 import type { OnChange } from "../editors";
 import type { FieldChanges } from "../refinements";
 import { useSettled } from "../useSettled";
+import { ReplicationPicker } from "./ReplicationPicker";
 import { ReadProblem, TableSummary } from "./TableSummary";
 
 const COLUMN_FIELDS = ["key", "watermark", "mark", "returning"];
@@ -74,6 +75,9 @@ export function useSqlFields(
       </>
     );
     return { statement: { addition } };
+  }
+  if (component?.type === "sql.replicate") {
+    return { tables: { addition: <ReplicationPicker {...{ value, onChange }} /> } };
   }
   if (!fields.table) return {};
   const sampleFields = shape.children.map(({ name }) => name);

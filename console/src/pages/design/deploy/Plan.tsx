@@ -2,11 +2,11 @@ import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { Prose } from "@/designer/forms/Hint";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
-import { VersionChange } from "@/pages/environments/changes";
+import { PlannedVersion } from "@/pages/environments/changes";
+import { Review } from "@/pages/environments/review/Review";
 import { SettingsTable } from "@/pages/environments/SettingsTable";
 import { Badge, Card, DataTable, Facts, Notice } from "@/ui";
 import { DialogButton } from "@/ui/DialogButton";
-import { DiffView } from "@/ui/DiffView";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
 import { environmentPath } from "../files";
@@ -70,7 +70,7 @@ export function Plan({ workspace, plan, planned }: Props) {
       <Facts
         items={{
           Environment: `${plan.environment}${plan.is_new ? " (will be created)" : ""}`,
-          Version: <VersionChange {...planned} previous_version={planned.active_version} />,
+          Version: <PlannedVersion {...planned} />,
           Listener: planned.listener && <code>{planned.listener}</code>,
           "Test cases": <TestSummary workspace={workspace} />,
         }}
@@ -95,6 +95,11 @@ export function Plan({ workspace, plan, planned }: Props) {
       )}
       <div className={styles.plan} role="group" aria-label="Changes" tabIndex={0}>
         <div className="stack">
+          <Review
+            diff={plan.diff ?? ""}
+            replaced={[{ process: planned.process, version: planned.active_version }]}
+            empty="The files are those of the active version."
+          />
           <SettingsTable label="Changed settings" rows={plan.settings} />
           <AffectedProcesses
             rows={plan.affected?.filter((row) => row.process !== planned.process)}
@@ -119,7 +124,6 @@ export function Plan({ workspace, plan, planned }: Props) {
               />
             </Card>
           )}
-          <DiffView diff={plan.diff ?? ""} empty="The files are those of the active version." />
         </div>
       </div>
     </>

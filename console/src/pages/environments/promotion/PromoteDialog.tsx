@@ -57,6 +57,7 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
       label="Promote"
       rule={plan.hasTests ? rule.filter((each) => each !== "tests") : rule}
       isBlocked={plan.isBlocked}
+      clearsErrorOnEdit
       onClose={onClose}
       run={(reason, files) =>
         request("post", "/processes/{process}/promote", {

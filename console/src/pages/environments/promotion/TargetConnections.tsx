@@ -76,7 +76,7 @@ export function TargetConnections({ source, target, needsApproval }: Props) {
       />
       <Suspense>
         {opened?.isListed && (
-          <ConnectionDialog environment={target} name={opened.name} onClose={onClose} />
+          <ConnectionDialog isFileFixed environment={target} name={opened.name} onClose={onClose} />
         )}
         {opened && !opened.isListed && (
           <SetUpDialog

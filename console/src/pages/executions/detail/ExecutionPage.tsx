@@ -6,6 +6,7 @@ import { DeadLetterTable } from "@/pages/failures/DeadLetterTable";
 import { InDoubtEffects } from "@/pages/failures/InDoubtEffects";
 import { Badge, Card, Facts, Loaded, Page, Tabs, Time, useUrlState } from "@/ui";
 import { formatCount } from "@/ui/format";
+import { Version } from "@/ui/Version";
 import { Duration, ExecutionLink, Guarded } from "../cells";
 import { businessKeys, needs } from "../execution";
 import type { Execution } from "../execution";
@@ -106,7 +107,7 @@ function Summary({ execution }: { execution: Execution }) {
     <Facts
       items={{
         Process: <Link href={processHref(execution)}>{execution.process}</Link>,
-        Version: <code title={execution.version}>{execution.version.slice(0, 12)}</code>,
+        Version: <Version process={execution.process} version={execution.version} />,
         Accepted: <Time ms={execution.accepted_at_ms} exact />,
         Duration: <Duration execution={execution} />,
         "Started by": !parent && actor,
@@ -117,7 +118,7 @@ function Summary({ execution }: { execution: Execution }) {
         ),
         "Concurrency key": concurrencyKey && <Guarded text={concurrencyKey} />,
         "Parent execution": parent && <ExecutionLink id={parent} />,
-        "Retry or redrive of": !partOf && origin !== id && <ExecutionLink id={origin} />,
+        "Repair or retry of": !partOf && origin !== id && <ExecutionLink id={origin} />,
         "Writes left out": [
           ...new Set(execution.skipped?.map((entry) => entry.split(" ")[0])),
         ].join(", "),

@@ -1,4 +1,4 @@
-import { Pencil, RotateCw, StepForward } from "lucide-react";
+import { Ellipsis, Pencil, RotateCw, StepForward } from "lucide-react";
 import { lazy, Suspense, useState } from "react";
 import { useCan, useShares } from "@/app/session";
 import { RepairButton } from "@/pages/failures/RepairButton";
@@ -21,7 +21,7 @@ function whyNoRetry(execution: Execution): string | undefined {
   if (execution.durability === "volatile") return "A volatile execution's input is not stored.";
 }
 
-/** The ways to run a finished execution's input again. */
+/** The ways to run a finished execution's input again. Repair chooses among the others. */
 export function RecoveryButtons({ execution }: { execution: Execution }) {
   const can = useCan();
   const sharesPayloads = useShares()("payloads");
@@ -31,7 +31,10 @@ export function RecoveryButtons({ execution }: { execution: Execution }) {
   const { id, environment, process } = execution;
   const isOpenFailure = execution.state === "FAILED" && !execution.repaired;
   const Dialog = dialog && DIALOGS[dialog];
-  return (
+  const isRepairable =
+    (isOpenFailure || execution.dead_letters > 0) && execution.durability !== "volatile";
+  const [isExpanded, setExpanded] = useState(false);
+  const manualWays = (
     <>
       {sharesPayloads && execution.input_size_bytes > EMPTY_INPUT_BYTES && (
         <Button
@@ -51,9 +54,22 @@ export function RecoveryButtons({ execution }: { execution: Execution }) {
           Resume from failed step
         </Button>
       )}
-      {(isOpenFailure || execution.dead_letters > 0) && execution.durability !== "volatile" && (
-        <RepairButton filter={{ environment, process, execution: id }} />
+    </>
+  );
+  return (
+    <>
+      {isRepairable && (
+        <Button
+          variant="quiet"
+          icon={Ellipsis}
+          aria-expanded={isExpanded}
+          onClick={() => setExpanded(!isExpanded)}
+        >
+          Other ways
+        </Button>
       )}
+      {(isExpanded || !isRepairable) && manualWays}
+      {isRepairable && <RepairButton filter={{ environment, process, execution: id }} />}
       {Dialog && (
         <Suspense>
           <Dialog execution={execution} onSwitch={setDialog} onClose={() => setDialog(undefined)} />

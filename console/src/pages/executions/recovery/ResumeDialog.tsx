@@ -7,6 +7,7 @@ import { useCan } from "@/app/session";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Dialog, Loaded, Notice } from "@/ui";
+import { Version } from "@/ui/Version";
 import { RetriedNotice } from "../detail/RetriedNotice";
 import { needs, sentence } from "../execution";
 import { executionHref } from "../links";
@@ -54,8 +55,9 @@ export function ResumeDialog(props: RecoveryProps) {
             </p>
             {version !== execution.version && (
               <Notice title="A newer version continues">
-                Version <code>{version.slice(0, 12)}</code> is active now. If you corrected a step
-                before <code>{step}</code>, retry instead, because that step does not run again.
+                Version <Version process={execution.process} version={version} /> is active now. If
+                you corrected a step before <code>{step}</code>, retry instead, because that step
+                does not run again.
               </Notice>
             )}
           </>

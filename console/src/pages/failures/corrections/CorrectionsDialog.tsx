@@ -105,7 +105,7 @@ function Grid({ rows }: { rows: Row[] }) {
     >
       <fieldset className={`stack ${styles.form}`} disabled={action.isPending}>
         <p>
-          Changed rows are redriven one after another, and the others stay open. Keep this page open
+          Changed rows are sent one after another, and the others stay open. Keep this page open
           until the last row has started.
         </p>
         <Card flush>
@@ -127,7 +127,7 @@ function Grid({ rows }: { rows: Row[] }) {
             busy={action.isPending}
             disabled={!changed.length}
           >
-            {isPlanned ? `Redrive ${plural(ready.length, "row")}` : "Review corrections"}
+            {isPlanned ? `Repair ${plural(ready.length, "row")}` : "Review corrections"}
           </Button>
         </div>
       </fieldset>

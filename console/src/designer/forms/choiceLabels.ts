@@ -1,0 +1,63 @@
+/** Plain words for the values of settings, by the setting's name. */
+
+const CHOICES: Record<string, Record<string, string>> = {
+  auth: {
+    token: "API token",
+    none: "None",
+    hmac: "Signature (HMAC)",
+    basic: "User and password",
+    oidc: "Identity provider (OIDC)",
+    mtls: "Client certificate",
+  },
+  durability: { durable: "Survive the loss of a node", volatile: "Keep in memory only" },
+  effect: { pure: "Changes nothing", idempotent: "Safe to repeat", once: "Must never run twice" },
+  failover: {
+    resume: "Continue on another node",
+    restart: "Start again on another node",
+    hold: "Wait for the node",
+    fail: "Fail the execution",
+  },
+  if_duplicate: { set_aside: "Set it aside", warn: "Warn", skip: "Skip it", run: "Process it" },
+  if_grown: { new_records: "Read the new records", all_records: "Read all records" },
+  isolation: { shared: "Share a worker", process: "Use a worker of its own" },
+  local_timestamps: { timestamp_ntz: "Timestamp without a time zone", string: "Text" },
+  method: {
+    full: "Load all rows again",
+    cursor: "Follow a growing column",
+    cdc: "Read the database's log (CDC)",
+  },
+  new_columns: {
+    add: "Add them",
+    hold: "Wait for approval",
+    fail: "Fail the rows",
+    ignore: "Ignore them",
+  },
+  on_dead_letter: { continue: "Let them run", hold_key: "Make them wait" },
+  on_error: {
+    fail: "Stop with the error",
+    fail_document: "Set the document aside, and count it as failed",
+    dead_letter: "Set the document aside, and carry on",
+    drop: "Discard the document",
+    continue: "Pass the document on unchanged",
+  },
+  on_park: { block: "Later ones wait", pass: "Later ones go ahead" },
+  overlap: {
+    allow: "Run both",
+    queue: "Wait for the earlier one",
+    skip: "Skip the new one",
+    replace: "Cancel the earlier one",
+  },
+  pool_scope: { connection: "All processes together", process: "This process alone" },
+  when_empty: {
+    run: "Run once anyway",
+    fail: "Fail",
+    pass: "Pass the input on if nothing is found",
+  },
+  write_kind: { append: "Adds data", overwrite: "Overwrites data", clear: "Clears data" },
+  zero_dates: { set_null: "Store null", fail: "Fail the row" },
+};
+
+export function choiceLabel(setting: string, value: string): string | undefined {
+  const labels = Object.hasOwn(CHOICES, setting) ? CHOICES[setting]! : {};
+  return Object.hasOwn(labels, value) ? labels[value] : undefined;
+}

@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import { parseDiff } from "@/ui/diff";
+import { summarize } from "./summary";
+
+const BEFORE = `process: orders
+steps:
+  - {id: first, type: log}
+  - id: each
+    type: foreach
+    steps:
+      - {id: row, type: map, to: {unit_price: cost}}
+  - {id: old, type: log}
+  - {id: last, type: log}
+`;
+const file = (hunks: string, name = "processes/orders.yaml") =>
+  parseDiff(`--- before/${name}\n+++ after/${name}\n${hunks}`)[0]!;
+const EDIT = file(`@@ -6,4 +6,5 @@
+     steps:
+-      - {id: row, type: map, to: {unit_price: cost}}
+-  - {id: old, type: log}
++      - {id: row, type: map, to: {unit_price: price}, on_error: drop}
++  - {id: send, type: http.request}
+   - {id: last, type: log}
++options: {crash_budget: 2}
+`);
+
+test.each([BEFORE, BEFORE.replaceAll("\n", "\r\n")])(
+  "changed steps and settings are named %#",
+  (before) => {
+    expect(summarize(EDIT, [before]).changes).toEqual([
+      "Step each/row: “Output fields › unit_price” changes from “cost” to “price”.",
+      "Step each/row: “If the step fails” is set to “Discard the document”.",
+      "Step send (http.request) is added.",
+      "Step old (log) is removed.",
+      "“Worker crashes before quarantine” is set to “2”.",
+    ]);
+  },
+);
+
+test("a new order of steps is a change", () => {
+  const swap = file(
+    "@@ -8,2 +8,2 @@\n-  - {id: old, type: log}\n   - {id: last, type: log}\n+  - {id: old, type: log}",
+  );
+  expect(summarize(swap, [BEFORE]).changes).toEqual(["Step last is moved.", "Step old is moved."]);
+});
+
+test("a change that cannot be put in words asks for the diff", () => {
+  expect(summarize(EDIT, [BEFORE.replace("cost", "other")]).needsDiff).toBe(true);
+  expect(summarize(file("@@ -1,2 +1 @@\n code\n-DE", "tables/lands.csv"), [])).toEqual({
+    title: "Lookup table lands",
+    changes: ["0 lines added, 1 removed."],
+    needsDiff: true,
+  });
+});
