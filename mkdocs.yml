@@ -55,6 +55,7 @@ nav:
   - Building:
       - processes.md
       - reference/testing.md
+      - reference/replay.md
       - reference/schema-checks.md
       - Applications: applications/*
       - connectors.md

@@ -49,6 +49,9 @@ def build(task: TaskInput) -> dict[str, Any]:
         if any("$environment" in text and name in text for text in sources.values())
     }
     case = _case(execution, payload.decode_documents(task.files["input"]), values, steps)
+    for name in ("answers", "tables"):
+        if known := task.arguments.get(name):
+            case[name] = lossless_json.loads_stored(lossless_json.dumps(known))
     trial = _Trial(task, repository, process, case)
     assumed, reproduces, result = simulation.run_on_own_loop(trial.run)
     if result is not None and task.arguments.get("expects_writes"):

@@ -6,11 +6,14 @@ from typing import Any, Final
 from molecule.component.registry import Registry
 from molecule.design import execution_cases
 from molecule.design.task_input import TaskInput
+from molecule.model.document import Stored, count_documents
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput
 from molecule.model.replay_skips import EXPLANATIONS, NotReplayable
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.rehearsal.replay import differences, pages
+from molecule.rehearsal.mock_targets import readable, returns_one_list
+from molecule.rehearsal.replay import pages
+from molecule.rehearsal.replay.execution import Replayed
 from molecule.rehearsal.replay.outcomes import BothRuns
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
@@ -40,6 +43,8 @@ async def build(task: w.DesignTask, services: Services, registry: Registry) -> d
         },
         "values": process.environment.values,
         "expects_writes": True,
+        "answers": _answers(both, both.before if side == "baseline" else both.after),
+        "tables": both.reads.tables(),
     }
     files = {
         "package": task.files[f"{side}/package"],
@@ -49,13 +54,33 @@ async def build(task: w.DesignTask, services: Services, registry: Registry) -> d
     return await asyncio.to_thread(execution_cases.build, case_task)
 
 
+def _answers(both: BothRuns, run: Replayed) -> Any:
+    """Return the real responses that a test case can state. Other steps get example answers."""
+    if count_documents(both.inputs) > _DOCUMENTS_MAX:
+        return {}  # The case has only a part of the input.
+    answers: dict[str, list[Any]] = {}
+    for step, reply in run.replies:
+        if reply.next_request or reply.upcoming or any(isinstance(v, Stored) for v in reply.values):
+            return {}
+        if step.built_in_type == "http.request":
+            (value,) = reply.values
+            is_whole = step.config.text("response") != "body" and isinstance(value, dict)
+            answers.setdefault(step.path, []).append(
+                value if is_whole else {"status": 200, "body": value}
+            )
+        elif step.spec.reads_outside and not step.is_over_http:
+            rows = reply.values[0] if returns_one_list(step) else reply.values
+            answers.setdefault(step.path, []).append(rows)
+    answers = readable(both.redact(answers))
+    return answers if len(repr(answers)) <= _INPUT_BYTES_MAX else {}
+
+
 def _input(both: BothRuns) -> bytes:
     """Return the input, or for a long one only the first records that differ."""
     documents = list(both.inputs)
-    if len(documents) > _DOCUMENTS_MAX:
-        changes = differences.between(both.before, both.after).first
-        sources = {source.id for one in changes if (source := both.source_of(one.write))}
-        documents = [one for one in documents if one.id in sources] or documents
+    if count_documents(documents) > _DOCUMENTS_MAX:
+        both.result()
+        documents = list(both.sources.values()) or documents
     content = payload.encode_documents(documents, in_order=True)
     if len(content) > _INPUT_BYTES_MAX:
         raise InvalidInput(

@@ -374,8 +374,13 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
     if how == "one" and len(rows) != 1:
         message = f"rows: expected exactly one row, got {len(rows)}"
         raise StepError(message, error_class=ErrorClass.DATA)
-    is_one_list = how == "all" or getattr(step.component, "outputs_one_list", False)
-    return (rows,) if is_one_list else tuple(rows)
+    return (rows,) if returns_one_list(step) else tuple(rows)
+
+
+def returns_one_list(step: StepNode) -> bool:
+    """Return whether a read outputs all of its rows as one document."""
+    is_all = "rows" in step.spec.fields and step.config.text("rows") == "all"
+    return is_all or getattr(step.component, "outputs_one_list", False)
 
 
 def missing_answer_message(item: PerformRequest, problem: str) -> str:

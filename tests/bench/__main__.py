@@ -35,6 +35,7 @@ from tests.bench import (
     overload,
     rates,
     regulated,
+    replay,
     servers,
     singer,
     standby,
@@ -146,6 +147,7 @@ _SELF_CONTAINED: Final = {
     replica_backlog.NAME: replica_backlog.measure,
     transaction.NAME: transaction.measure,
     idle_tables.NAME: idle_tables.measure,
+    replay.NAME: replay.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -190,6 +192,7 @@ _DESCRIPTIONS: Final = {
     "replica-backlog": "replicating a million changes, beside a native subscription (one node)",
     "replica-transaction": "memory for replicating a transaction of 5,000,000 rows (one node)",
     "replica-tables": "CPU time for replicating 1,000 tables, of which 10 change (one node)",
+    "replay": "replaying 10,000 executions: CPU, memory and an API's latency (one node)",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

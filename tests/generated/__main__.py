@@ -8,6 +8,7 @@ import time
 import structlog
 
 from tests.generated.operator.histories import QUESTIONS
+from tests.generated.replays import OUTCOMES
 from tests.generated.seeds import KINDS, failure_of
 
 
@@ -34,6 +35,8 @@ def main():
     )
     if QUESTIONS:
         sys.stdout.write(f"a person was asked in {QUESTIONS.total()}: {dict(+QUESTIONS)}\n")
+    if OUTCOMES:
+        sys.stdout.write(f"replayed executions: {dict(OUTCOMES)}\n")
     return bool(failed)
 
 

@@ -16,7 +16,7 @@ from tests.generated.reference.ordering import all_steps
 from tests.generated.reference.steps import NAMES, PER_LIST, WRITES
 from tests.generated.runs import History, NotResumable, play, uses_cluster
 
-_TABLES = {"names": "k,name\n" + "".join(f"{key},{name}\n" for key, name in NAMES.items())}
+TABLES = {"names": "k,name\n" + "".join(f"{key},{name}\n" for key, name in NAMES.items())}
 _ORDER_MATTERS = {*PER_LIST, "variable.set", "cache.add", "cache.clear", "repeat"}
 ONCE = ("target.tell", "target.insert")
 
@@ -38,18 +38,22 @@ class Difference:
         return f"{self.aspect}, {self.run}\n  expected: {self.expected}\n  actual:   {self.actual}"
 
 
-def build(case):
-    """Return the runnable process of a case. Raises `InvalidCase`."""
+def sources(case):
+    """Return the YAML of a case's process without its head, and that of those it calls."""
     steps, called = copy.deepcopy(case.process), {}
     for step in reversed(list(all_steps(steps))):
         if step["type"] == "call":
             step["process"] = step["id"]
             called[step["id"]] = "trigger: {type: called}\n" + _as_yaml(step.pop("steps"))
     options = "options: {track: {row: id}}\n" if random.Random(case.seed).random() < 0.5 else ""
+    return options + _as_yaml(steps), called
+
+
+def build(case):
+    """Return the runnable process of a case. Raises `InvalidCase`."""
+    text, called = sources(case)
     try:
-        return a_process(
-            options + _as_yaml(steps), registry=registry(), called=called, tables=_TABLES
-        )
+        return a_process(text, registry=registry(), called=called, tables=TABLES)
     except AssertionError as error:
         raise InvalidCase(str(error)) from None
 

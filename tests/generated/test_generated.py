@@ -42,6 +42,7 @@ def test_the_model_uses_no_product_code():
     ("kind", "first", "count"),
     [
         ("processes", 0, 40),
+        pytest.param("replays", 0, 4, marks=pytest.mark.slow),
         pytest.param("processes", 40, 200, marks=pytest.mark.slow),
         pytest.param("unmodelled", 0, 70, marks=pytest.mark.slow),
         *(pytest.param("histories", first, 20, marks=pytest.mark.slow) for first in (0, 20, 40)),

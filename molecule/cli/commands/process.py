@@ -71,6 +71,15 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.authoring.replay:replay",
+        "replay",
+        (
+            "Show what a change would have done to recent executions.\n\n"
+            "Nothing is written. Exits with 1 if an execution would now fail, 4 if one differs, "
+            "and 3 if one could not be replayed."
+        ),
+    ),
+    (
         "molecule.cli.authoring.version_diff:diff",
         "diff",
         (

@@ -73,9 +73,9 @@ class Differences:
 def between(before: Replayed, after: Replayed) -> Differences:
     """Return all differences between two runs, except in how they ended."""
     differences = Differences()
-    differences.compare("dead letter", _dead_letters(before), _dead_letters(after))
     _compare_writes(differences, before, after)
     if before.skip is None and after.skip is None:
+        differences.compare("dead letter", _dead_letters(before), _dead_letters(after))
         differences.compare("response", _responses(before), _responses(after))
     return differences
 

@@ -4,8 +4,7 @@ Invariant: a write is only recorded. Key tables, claims and queues are copies in
 """
 
 import asyncio
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
@@ -17,6 +16,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import BatchOutcome, Event, RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
+    Commit,
     Confirmed,
     Finish,
     PerformRequest,
@@ -29,6 +29,7 @@ from molecule.model.effect import Effect
 from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 from molecule.model.replay_skips import NotReplayable, Skip
+from molecule.model.runtime import failed_steps
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
@@ -66,6 +67,10 @@ class Replayed:
     result: RunResult
     writes: list[Write] = field(default_factory=list)
     skip: Skip | None = None
+    failing: Document | None = None
+    """The document with which the execution failed, if it is known."""
+    replies: Sequence[tuple[StepNode, Reply]] = ()
+    """The responses that steps used, in order."""
 
     @property
     def has_failed(self) -> bool:
@@ -101,8 +106,7 @@ class _Cluster(InMemoryCluster):
             super().checkpoint(sequence)
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        kept = await self._reads.keep(content)
-        return c.DocumentRef(digest=kept.digest, size_bytes=kept.size_bytes)
+        return await self._reads.put(content)
 
     async def fetch(self, reference: c.DocumentRef) -> bytes:
         return await self._reads.fetch(reference)
@@ -133,12 +137,17 @@ class ReplayedExecution(SimulatedExecution):
         self._version, self._facts, self._inputs, self._reads = version, facts, inputs, reads
         self._has_new_trigger = has_new_trigger
         self._writes: list[Write] = []
-        self._asked: Counter[bytes] = Counter()
+        self._failing: dict[str, Document] = {}
+        self._replies: list[tuple[StepNode, Reply]] = []
 
     async def replay(self) -> Replayed:
         """Run the execution as far as it can go without sending a write."""
         try:
-            return Replayed(self._version, await self.run(), self._writes)
+            result = await self.run()
+            name = failed_steps.sample_name(result.failure.step) if result.failure else ""
+            return Replayed(
+                self._version, result, self._writes, None, self._failing.get(name), self._replies
+            )
         except StepError as error:
             result = self.result_so_far(ExecutionState.FAILED)
             return Replayed(self._version, replace(result, failure=failures.from_error(error)))
@@ -160,6 +169,10 @@ class ReplayedExecution(SimulatedExecution):
             super()._admit()
         elif not is_batch(first):
             self._process.stamper.stamp(self._inputs, now_ms=self._now_ms)
+
+    def _commit(self, item: Commit | Finish) -> None:
+        super()._commit(item)
+        self._failing |= {one.step: one.documents[0] for one in item.outputs if one.is_failure}
 
     def _with_parts(self, item: RunStep) -> RunStep:
         return self._lists.with_parts(item)
@@ -192,6 +205,8 @@ class ReplayedExecution(SimulatedExecution):
             result = failures.from_error(error).at(step.path)
         if isinstance(result, Failure):
             return RequestFailed(item.call, self._now_ms, 0, result, sent=False)
+        if step.output.mode is not OutputMode.KEEP:
+            self._replies.append((step, result))
         batched = None
         if item.earlier is not None:
             batched = await self._lists.in_batches(result, item.earlier)
@@ -209,13 +224,13 @@ class ReplayedExecution(SimulatedExecution):
 
     async def _read(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply | Failure:
         if batch is None:
-            return await self._reads.answer(self._version, item, None, self._lists, self._asked)
+            return await self._reads.answer(self._version, item, None, self._lists)
         if not batch.rows:
             return Reply()
-        answer = await self._reads.answer(self._version, item, batch.rows, self._lists, self._asked)
+        answer = await self._reads.answer(self._version, item, batch.rows, self._lists)
         return batch.located(answer) if isinstance(answer, Failure) else batch.spread(answer)
 
-    async def _write(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply:
+    async def _write(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply | Failure:
         step, joint = item.step, self._lists.joint_requests(item)
         if batch is not None:
             await asyncio.to_thread(self._record_batch, step, batch)
@@ -226,10 +241,12 @@ class ReplayedExecution(SimulatedExecution):
         if step.output.mode is OutputMode.KEEP:
             return Reply()
         api = self._process.definition.trigger.api
-        if step is not self._process.definition.steps[-1] or (api and api.declares_responses):
+        if step is self._process.definition.steps[-1] and not (api and api.declares_responses):
+            # No step sees this response, and equal requests would get equal ones.
+            return Reply(("(the target's response)",))
+        if (response := self._reads.response(self._version, item)) is None:
             raise NotReplayable(Skip.NEEDS_RESPONSE)
-        # No step sees this response, and equal requests would get equal ones.
-        return Reply(("(the target's response)",))
+        return response
 
     def _record_batch(self, step: StepNode, batch: PreparedWrite) -> None:
         for key, body in zip(batch.keys.all(), batch.rows.values(), strict=True):

@@ -6,11 +6,13 @@ Invariant: an execution is `same` only if both versions ran to their end.
 import zlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from os.path import commonprefix
 from typing import Any, Final
 
+from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import FailedDocument
 from molecule.engine.state.document_lists import lineage
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -26,6 +28,8 @@ from molecule.rehearsal.replay import differences
 from molecule.rehearsal.replay.differences import ABSENT, Difference, Differences
 from molecule.rehearsal.replay.execution import Replayed, Write
 from molecule.rehearsal.replay.reads import SharedReads
+from molecule.worker.batches import step_calls
+from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.security.redaction import Redactor
 
 _SHOWN_MAX: Final = 300
@@ -37,28 +41,31 @@ def skipped(reason: Skip) -> dict[str, Any]:
     return {"outcome": "skipped", "reason": reason}
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class BothRuns:
-    """A past execution, and what each version does with its input."""
+    """A past execution, and what each version does with its input. Reading batches blocks."""
 
     execution: Mapping[str, Any]
     inputs: Sequence[Document]
     before: Replayed
     after: Replayed
     reads: SharedReads
+    batches: BatchStore
+    sources: dict[str, Document] = field(default_factory=dict)
+    """The input documents behind the example that `result` has returned, by id."""
 
     def result(self) -> dict[str, Any]:
         """Return the outcome, with a reason or an example unless it is `same`."""
         before, after = self.before, self.after
+        if rejected := self._rejected_by_trigger():
+            return self._rejected(rejected)
         if reason := before.skip or after.skip:
             return self._partial_result() or skipped(reason)
-        changes = differences.between(before, after)
         if before.has_failed != after.has_failed:
-            if after.has_failed:
-                return self._changed("failing", changes, _failure(after))
-            return self._changed("fixed", changes, _failure(before))
-        if not after.has_failed and (rejection := self._new_rejection()):
-            return self._changed("failing", changes, rejection)
+            return self._failed(after if after.has_failed else before)
+        if not after.has_failed and (rejected := self._new_dead_letters()):
+            return self._rejected(rejected)
+        changes = differences.between(before, after)
         old, new = _failure(before), _failure(after)
         if old and new and old.code != new.code:
             changes.add(Write(new.step, "", b"null"), [("(error)", old.code, new.code)])
@@ -75,29 +82,54 @@ class BothRuns:
         before, after = self.before, self.after
         is_active = self.execution["version"] == before.version.process.version
         if after.has_failed and self._had_completed and is_active:
-            return self._changed("failing", Differences(), _failure(after))
-        old, new = ([(one.step, one.document) for one in run.writes] for run in (before, after))
-        if before.skip == after.skip and old == new:
-            changes = differences.between(before, after)
-            return self._changed("different", changes, None) if changes.records else None
+            return self._failed(after)
+        count = min(len(before.writes), len(after.writes))
+        runs = [replace(run, writes=run.writes[:count]) for run in (before, after)]
+        old, new = ([(one.step, one.document) for one in run.writes] for run in runs)
+        if old == new and (changes := differences.between(*runs)).records:
+            return self._changed("different", changes, None)
         return None
 
-    def _new_rejection(self) -> Failure | None:
+    def _rejected_by_trigger(self) -> list[FailedDocument]:
+        """Return the first stored record that a trigger's new schema does not accept."""
+        old, new = self.before.version, self.after.version
+        is_changed = old.trigger.get("schema") != new.trigger.get("schema")
+        if new.record_schema is None or not is_changed or self.execution["begins_at"]:
+            return []
+        for document in step_calls.expanded(self.inputs, self.batches):
+            try:
+                new.record_schema.conform(document.value)
+            except StepError as error:
+                return [FailedDocument(document, failures.from_error(error), "")]
+        return []
+
+    def _new_dead_letters(self) -> Sequence[FailedDocument]:
         old, new = self.before.result.dead_letters, self.after.result.dead_letters
-        known = {one.document.id for one in old}
-        others = [one for one in new if one.document.id not in known]
-        if len(new) > len(old):
-            return (others or new)[0].failure
-        # An added step may give the same records other ids.
-        values = {repr(one.document.value) for one in old} if others else ()
-        return next((one.failure for one in others if repr(one.document.value) not in values), None)
+        # An edit may change either the ids or the values of the same records.
+        ids, values = {one.document.id for one in old}, {repr(one.document.value) for one in old}
+        added = [
+            one
+            for one in new
+            if one.document.id not in ids and repr(one.document.value) not in values
+        ]
+        return added or new[len(old) :]
+
+    def _failed(self, run: Replayed) -> dict[str, Any]:
+        failure, changes = _failure(run), Differences()
+        if failure and run.failing:
+            _add_record(changes, run.failing, failure, is_new=run is self.after)
+        return self._changed("failing" if run is self.after else "fixed", changes, failure)
+
+    def _rejected(self, letters: Sequence[FailedDocument]) -> dict[str, Any]:
+        changes = Differences()
+        for letter in letters:
+            _add_record(changes, letter.document, letter.failure, is_new=True)
+        return self._changed("failing", changes, letters[0].failure)
 
     def _doubt(self) -> Skip | None:
         """Return why two equal results prove nothing, if they do not."""
-        old, new = self.before.version, self.after.version
-        if old.trigger != new.trigger and not (
-            old.definition.trigger.listening and new.definition.trigger.listening
-        ):
+        old = self.before.version
+        if old.source != self.after.version.source:
             return Skip.TRIGGER_CHANGED
         if not self._had_completed:
             return None
@@ -110,6 +142,9 @@ class BothRuns:
     def _changed(
         self, outcome: ChangedOutcome, changes: Differences, failure: Failure | None
     ) -> dict[str, Any]:
+        if wanted := {name for one in changes.first for name in _lineage(one.write)}:
+            inputs = step_calls.expanded(self.inputs, self.batches)
+            self.sources = {one.id: one for one in inputs if one.id in wanted}
         example: ReplayExample = {
             "execution": self.execution["id"],
             "at_ms": self.execution["accepted_at_ms"],
@@ -154,18 +189,13 @@ class BothRuns:
             "after": _excerpt(after, start),
         }
 
-    def source_of(self, write: Write) -> Document | None:
-        """Return the input document from which a record comes."""
-        ancestors = set(lineage(DocumentId(write.document))) if write.document else ()
-        return next((one for one in self.inputs if one.id in ancestors), None)
-
     def _keys(self, write: Write) -> dict[str, str]:
         """Return a record's business keys, from its input document or else from itself."""
         process = self.before.version.process
         track, keys = process.definition.options.track, dict[str, str]()
         written = Document(DocumentId("0"), payload.decode_value(write.body))
         names = Names(environment=process.environment.expression_value)
-        for document in filter(None, (self.source_of(write), written)):
+        for document in filter(None, (*map(self.sources.get, _lineage(write)), written)):
             for name, expression in track.items.items() if track else ():
                 if set(expression.usage.required).isdisjoint(document.fields or ()):
                     continue
@@ -174,6 +204,19 @@ class BothRuns:
                     if isinstance(value, str | int | float):
                         keys.setdefault(name, str(value))
         return keys
+
+
+def _lineage(write: Write) -> list[str]:
+    return list(lineage(DocumentId(write.document))) if write.document else []
+
+
+def _add_record(
+    changes: Differences, document: Document, failure: Failure, *, is_new: bool
+) -> None:
+    value = document.summarized().value
+    before, after = (ABSENT, value) if is_new else (value, ABSENT)
+    write = Write(failure.step, document.id, payload.encode_value(value))
+    changes.add(write, [("(failed record)", before, after)])
 
 
 def _failure(run: Replayed) -> Failure | None:

@@ -9,10 +9,11 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
-from molecule.model.document import Document
+from molecule.model.document import Document, is_batch
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, InvalidProcess, Unavailable
 from molecule.model.replay_skips import NotReplayable, Skip
+from molecule.rehearsal.replay import recorded_responses
 from molecule.rehearsal.replay.execution import ReplayedExecution
 from molecule.rehearsal.replay.outcomes import BothRuns, skipped
 from molecule.rehearsal.replay.reads import SharedReads
@@ -22,6 +23,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.runner import Services
+from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime.connection_clients import ConnectionClients
@@ -49,11 +51,11 @@ class Page:
         """Return the outcome of one execution."""
         try:
             both = await self.run_both(execution)
+            if both.reads.held_bytes > _ON_LOOP_BYTES_MAX or any(map(is_batch, both.inputs)):
+                return await asyncio.to_thread(both.result)
         except NotReplayable as stop:
             return skipped(stop.reason)
-        if both.reads.held_bytes <= _ON_LOOP_BYTES_MAX:
-            return both.result()
-        return await asyncio.to_thread(both.result)
+        return both.result()
 
     async def run_both(self, execution: Mapping[str, Any]) -> BothRuns:
         """Run both versions on an execution's input. Raises `NotReplayable`."""
@@ -72,15 +74,20 @@ class Page:
             rules=RULES_VERSION,
         )
         facts = attempt_start.execution_facts(order, settle_ms=self.services.settle_ms)
-        facts = replace(facts, spreads=False, keeps_journal=False, has_key_sets=False)
+        facts = replace(
+            facts, spreads=False, keeps_journal=False, has_key_sets=False, keeps_failures=True
+        )
         reads, is_new = self._shared_reads(), baseline.trigger != candidate.trigger
+        reads.recorded.update(recorded_responses.of_execution(baseline, execution, self.files))
         try:
             async with asyncio.timeout(self.services.limits.worker_reply_ms_max * 0.75 / 1_000):
                 inputs = await self._inputs(execution, reads)
                 old = ReplayedExecution(baseline, facts, inputs, reads, has_new_trigger=False)
                 new = ReplayedExecution(candidate, facts, inputs, reads, has_new_trigger=is_new)
-                before, after = await old.replay(), await new.replay()
-                return BothRuns(execution, inputs, before, after, reads)
+                before = await old.replay()
+                reads.start_candidate()
+                batches = BatchStore(reads, self.services.spill)
+                return BothRuns(execution, inputs, before, await new.replay(), reads, batches)
         except TimeoutError:
             raise NotReplayable(Skip.TOO_LARGE) from None
         finally:
@@ -142,11 +149,12 @@ async def _version(
 
 
 async def run(task: w.DesignTask, services: Services, registry: Registry) -> dict[str, Any]:
-    """Return the results of the task's first executions, of which there is at least one."""
+    """Return the results of the task's first executions, and the steps whose samples help."""
     async with opened(task, services, registry) as page:
         results, until_s = [], time.monotonic() + _PAGE_S
         for execution in page.arguments["executions"]:
             results.append(await page.compare(execution))
             if time.monotonic() > until_s:
                 break
-        return {"results": results, "reads": page.reads}
+        steps = recorded_responses.sampled_steps(page.versions["baseline"])
+        return {"results": results, "reads": page.reads, "sampled": [one.path for one in steps]}

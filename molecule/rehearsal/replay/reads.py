@@ -35,23 +35,8 @@ READS_PER_S: Final = 10
 BYTES_MAX: Final = 128 * 1024 * 1024
 """The content, answers and writes that both versions of one execution may hold together."""
 _ANSWERS: Final = (ErrorClass.PERMANENT, ErrorClass.DATA)
-
-
-class Pace:
-    """Spaces out the reads of all replays in this worker."""
-
-    def __init__(self) -> None:
-        self._next_s = 0.0
-
-    async def wait(self, interval_s: float) -> None:
-        """Wait for the next turn, and keep the following one `interval_s` away."""
-        now_s = time.monotonic()
-        turn_s = max(now_s, self._next_s)
-        self._next_s = turn_s + interval_s
-        await asyncio.sleep(turn_s - now_s)
-
-
-_PACE: Final = Pace()
+_NEXT_READ_S: Final[dict[tuple[str, str | None], float]] = {}
+"""When any replay in this worker may next use a connection, by environment and name."""
 
 
 @dataclass(slots=True)
@@ -64,6 +49,8 @@ class SharedReads:
     """The versions that may send reads."""
     refusal: Skip
     """The reason to report if any other version needs to."""
+    recorded: dict[tuple[str, str], Reply] = field(default_factory=dict)
+    """The stored responses by step and document. Only the baseline may take them."""
     sent: int = 0
     is_current: bool = False
     """Whether a step has seen today's data instead of the execution's."""
@@ -71,6 +58,7 @@ class SharedReads:
     held_bytes: int = 0
     _contents: dict[str, bytes] = field(default_factory=dict)
     _rows: dict[tuple[str, str, str], Mapping[str, Any] | None] = field(default_factory=dict)
+    _asked: Counter[bytes] = field(default_factory=Counter)
     _answers: dict[tuple[bytes, int], Reply | Failure] = field(default_factory=dict)
 
     def reserve(self, size_bytes: int) -> None:
@@ -86,6 +74,11 @@ class SharedReads:
             self.reserve(len(content))
             self._contents[digest] = content
         return DocumentRef(digest, len(content))
+
+    async def put(self, content: bytes) -> c.DocumentRef:
+        """Do the same as `keep`, as a `DocumentStore`."""
+        kept = await self.keep(content)
+        return c.DocumentRef(digest=kept.digest, size_bytes=kept.size_bytes)
 
     async def fetch(self, part: DocumentRef | c.DocumentRef) -> bytes:
         """Return content that was kept here, or that the cluster stores."""
@@ -105,21 +98,43 @@ class SharedReads:
             self._rows[name], self.is_current = await rows.read(*name), True
         return self._rows[name]
 
-    async def answer(
-        self,
-        version: Version,
-        item: PerformRequest,
-        rows: Rows | None,
-        lists: LongLists,
-        asked: Counter[bytes],
-    ) -> Reply | Failure:
-        """Return the answer to a read. `asked` counts the version's requests, as it may poll."""
+    def tables(self) -> dict[str, dict[str, Any]]:
+        """Return the key table rows that were read, as a test case lists them."""
+        tables: dict[str, dict[str, Any]] = {}
+        for (table, _, _), row in self._rows.items():
+            if row is not None:
+                tables.setdefault(table, {})[row["key"]] = row["value"]
+        return tables
+
+    def response(self, version: Version, item: PerformRequest) -> Reply | Failure | None:
+        """Return the recorded response to a write, if the execution sent the same request."""
+        return self._answers.get(self._register(version, item, None))
+
+    def _register(
+        self, version: Version, item: PerformRequest, rows: Rows | None
+    ) -> tuple[bytes, int]:
+        """Return the key of a request's answer. Repeats are numbered, because a step may poll."""
         request = (item.request, item.upcoming) if rows is None else list(rows.values())
         step = item.step
         question = (version.operations[step.path].identity, step.on_error, request)
         digest = hashlib.sha256(repr(question).encode()).digest()
-        asked[digest] += 1
-        key = (digest, asked[digest])
+        self._asked[digest] += 1
+        key = (digest, self._asked[digest])
+        reply = self.recorded.pop((step.path, item.effect_key.rpartition("/")[2]), None)
+        if reply and not self.is_current:  # Today's data may have led to another request.
+            self._answers[key] = reply
+        return key
+
+    def start_candidate(self) -> None:
+        """Serve the baseline's answers again, from the first."""
+        self._asked.clear()
+        self.recorded.clear()
+
+    async def answer(
+        self, version: Version, item: PerformRequest, rows: Rows | None, lists: LongLists
+    ) -> Reply | Failure:
+        """Return the answer to a read. Raises `NotReplayable`."""
+        step, key = item.step, self._register(version, item, rows)
         if key not in self._answers:
             if (opened := self.readers.get(version)) is None:
                 raise NotReplayable(self.refusal)
@@ -136,7 +151,7 @@ class SharedReads:
         if self.services.overrides.get(f"{self.environment}/{step.connection}"):
             raise NotReplayable(Skip.READ_FAILED)
         if not step.built_in_type.startswith("data."):  # These need only their connection's key.
-            await _PACE.wait(_interval_s(opened, item))
+            await _wait_for_turn((self.environment, step.connection), _interval_s(opened, item))
             self.sent, self.is_current = self.sent + 1, True
         reading = None
         if reads_batches(item):
@@ -172,6 +187,12 @@ class SharedReads:
         result, quoted = await opened.inspect_reply(step, result)
         self.quoted |= quoted
         return result
+
+
+async def _wait_for_turn(connection: tuple[str, str | None], interval_s: float) -> None:
+    while (wait_s := _NEXT_READ_S.get(connection, 0) - time.monotonic()) > 0:  # noqa: ASYNC110
+        await asyncio.sleep(wait_s)
+    _NEXT_READ_S[connection] = time.monotonic() + interval_s
 
 
 def _interval_s(opened: OpenedProcess, item: PerformRequest) -> float:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, is_dataclass
-from typing import Any, Final
+from typing import Any, Final, Protocol, runtime_checkable
 
 from molecule.component.batches.contract import BatchOperation
 from molecule.component.config import Config
@@ -35,6 +35,11 @@ class Operation:
     """Whether requests may be sent in batches, so that only their rows can be compared."""
 
 
+@runtime_checkable
+class _RecordSource(Protocol):
+    record_schema: Schema | None
+
+
 class Version:
     """One side of a replay. The constructor raises `InvalidProcess` if the settings do not fit."""
 
@@ -59,6 +64,12 @@ class Version:
         self.trigger = {"type": trigger.type, **self._address(trigger.connection)}
         if trigger.type != "schedule":
             self.trigger |= _settings(trigger.config, declared, frozenset({FieldKind.DURATION}))
+        self.source: object = self.trigger
+        """The settings that decide which inputs arrive. A listener's checks can be replayed."""
+        if listener := trigger.listening:
+            self.source = (listener.method, listener.path, listener.auth, listener.body)
+        reader = trigger.component
+        self.record_schema = reader.record_schema if isinstance(reader, _RecordSource) else None
         self.returns_result = (
             trigger.listening.reply != "accepted" if trigger.listening else trigger.type == "manual"
         )

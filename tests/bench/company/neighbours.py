@@ -1,9 +1,11 @@
 """An API's p99 beside each demanding process, relative to its p99 beside an outside busy loop."""
 
 import asyncio
+import contextlib
 import json
 import sys
 import time
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -54,6 +56,31 @@ async def _deploy(company: Company, jobs: dict[str, Neighbour]) -> None:
     await company.apply_files(_ENVIRONMENT, files | {path: json.dumps(environment)})
 
 
+async def p99_ms(send: Callable[[], Awaitable[object]], seconds: int) -> float:
+    """Call an API at a fixed rate, so that a slow response does not delay later requests."""
+
+    async def call(number: int) -> float:
+        await asyncio.sleep(number / _REQUESTS_PER_S)
+        started_s = time.monotonic()
+        await send()
+        return (time.monotonic() - started_s) * 1_000
+
+    return quantile(await asyncio.gather(*map(call, range(seconds * _REQUESTS_PER_S))), 0.99)
+
+
+@contextlib.asynccontextmanager
+async def busy_loop() -> AsyncIterator[None]:
+    # Linux may share CPU time between sessions, so the loop must not be in the client's.
+    loop = await asyncio.create_subprocess_exec(
+        *DIE_WITH_PARENT, sys.executable, "-c", "while True: pass", start_new_session=True
+    )
+    try:
+        yield
+    finally:
+        loop.kill()
+        await loop.wait()
+
+
 @dataclass(frozen=True, slots=True)
 class _Probe:
     company: Company
@@ -61,29 +88,13 @@ class _Probe:
     seconds: int
 
     async def p99_ms(self) -> float:
-        """Call an API at a fixed rate, so that a slow response does not delay later requests."""
         apis = self.company.of_kind(Kind.API)
         api = next(each for each in apis if each.environment == _ENVIRONMENT)
-
-        async def call(number: int) -> float:
-            await asyncio.sleep(number / _REQUESTS_PER_S)
-            started_s = time.monotonic()
-            await self.driver.send(api)
-            return (time.monotonic() - started_s) * 1_000
-
-        calls = map(call, range(self.seconds * _REQUESTS_PER_S))
-        return quantile(await asyncio.gather(*calls), 0.99)
+        return await p99_ms(lambda: self.driver.send(api), self.seconds)
 
     async def beside_busy_loop(self) -> float:
-        # Linux may share CPU time between sessions, so the loop must not be in the client's.
-        loop = await asyncio.create_subprocess_exec(
-            *DIE_WITH_PARENT, sys.executable, "-c", "while True: pass", start_new_session=True
-        )
-        try:
+        async with busy_loop():
             return await self.p99_ms()
-        finally:
-            loop.kill()
-            await loop.wait()
 
     async def beside(self, name: str, job: Neighbour) -> float:
         """Repeat the job for as long as the measurement lasts, and then check what it stored."""

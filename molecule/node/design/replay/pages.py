@@ -19,6 +19,7 @@ from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations.replays import REPLAY, REPLAY_TEST_CASE, ReplayArguments
 from molecule.model.replay_skips import EXPLANATIONS, Skip
 from molecule.model.responses.replays import ReplayExample, ReplayPage
+from molecule.model.runtime import document_samples
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.design.replay.candidates import Candidates, Comparison
 from molecule.node.design.replay.progress import Progress
@@ -32,6 +33,7 @@ from molecule.wire.v1 import worker_pb2 as w
 WINDOW_MS: Final = 7 * 86_400_000
 LIMIT: Final = 10_000
 _PAGE_SIZE_MAX: Final = 200
+_PAGE_BYTES_MAX: Final = 2 * 1024 * 1024
 _FACTS: Final = ("id", "origin", "state", "version", "accepted_at_ms", "begins_at", "track")
 
 
@@ -84,7 +86,7 @@ class Replays:
         row = await self.store.history_one(name)
         if row is None or (row.environment, row.process) != (comparison.environment, call.name):
             raise NotFound(f"{call.name} has no finished execution {name} in this environment")
-        executions, files = await self._inputs([row])
+        executions, files = await self._inputs([row], await self._sampled_steps(comparison))
         if reason := executions[0].get("skip"):
             raise NotFound(f"{name} cannot become a test case. {EXPLANATIONS[reason]}")
         arguments = {"executions": executions, "expect": call.arguments.get("expect", "baseline")}
@@ -96,7 +98,12 @@ class Replays:
             digest=comparison.digest, since_ms=max(until_ms - window_ms, 0), until_ms=until_ms
         )
         progress.total = await self.store.reports.count(_query(comparison, progress), limit)
+        progress.sampled = await self._sampled_steps(comparison)
         return progress
+
+    async def _sampled_steps(self, comparison: Comparison) -> list[str]:
+        reply = await self._run(Task.REPLAY, comparison, {"executions": []}, {})
+        return list(reply["sampled"])
 
     async def _advance(
         self, comparison: Comparison, progress: Progress, *, has_details: bool
@@ -106,9 +113,8 @@ class Replays:
         size = max(1, min(size, self.store.page_size_max))
         query = _query(comparison, progress)
         page = await self.store.history(query, cursor=progress.position, limit=size)
-        executions, files = await self._inputs(page.rows)
+        executions, files = await self._inputs(page.rows, progress.sampled)
         arguments = {"executions": executions, "reads": progress.reads}
-        # This also runs for an empty page, to report a candidate that does not fit the environment.
         reply = await self._run(Task.REPLAY, comparison, arguments, files)
         results, examples = reply["results"], []
         for execution, result in zip(executions, results, strict=False):
@@ -125,11 +131,12 @@ class Replays:
         return examples
 
     async def _inputs(
-        self, rows: Sequence[HistoryRow]
+        self, rows: Sequence[HistoryRow], sampled: Sequence[str]
     ) -> tuple[list[dict[str, Any]], dict[str, bytes]]:
         """Return the executions and their small inputs. The worker fetches the large ones."""
-        stored = await self.store.payloads([(row.execution, "input") for row in rows])
-        executions, files = [], {}
+        slots = ("input", *map(document_samples.slot, sampled))
+        stored = await self.store.payloads([(row.execution, at) for row in rows for at in slots])
+        executions, files, size_bytes = [], {}, 0
         for row in rows:
             view, payload = orjson.loads(row.body), stored.get((row.execution, "input"))
             execution = {name: view.get(name) for name in _FACTS}
@@ -138,13 +145,17 @@ class Replays:
                 execution["skip"] = Skip.VOLATILE
             elif view.get("input_erased"):
                 execution["skip"] = Skip.ERASED
-            elif payload is not None and payload.inline is not None:
-                files[f"{row.execution}/input"] = payload.inline
             elif payload is not None and payload.digest:
                 execution["digest"] = payload.digest
-            elif view.get("input_size_bytes") != 0:
+            elif payload is None and view.get("input_size_bytes") != 0:
                 execution["skip"] = Skip.EXPIRED
             executions.append(execution)
+            for slot in slots:
+                if (small := stored.get((row.execution, slot))) and small.inline:
+                    files[f"{row.execution}/{slot}"] = small.inline
+                    size_bytes += len(small.inline)
+            if size_bytes > _PAGE_BYTES_MAX:
+                break
         return executions, files
 
     async def _run(

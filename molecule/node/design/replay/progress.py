@@ -28,6 +28,8 @@ class Progress(BaseModel):
     until_ms: int = Field(ge=0, lt=2**53)
     total: NonNegativeInt = 0
     position: str = ""
+    sampled: list[str] = Field(default_factory=list, max_length=1_000)
+    """The steps whose recorded outputs hold responses."""
     page_size: int = Field(50, ge=1)
     reads: NonNegativeInt = 0
     outcomes: Counter[str] = Field(default_factory=Counter)

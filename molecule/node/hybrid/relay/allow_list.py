@@ -60,6 +60,7 @@ from molecule.model.operations.processes import (
     PAUSE_PROCESS,
     RESUME_PROCESS,
 )
+from molecule.model.operations.replays import REPLAY
 from molecule.model.operations.replications import GET_REPLICATION
 from molecule.model.operations.tables_queues_triggers import (
     GET_TRIGGER,
@@ -115,6 +116,7 @@ _RELAYED: Final[tuple[Operation, ...]] = (
     GET_PROCESS,
     PAUSE_PROCESS,
     RESUME_PROCESS,
+    REPLAY,
     LIST_TRIGGERS,
     GET_TRIGGER,
     PAUSE_TRIGGER,
@@ -140,7 +142,8 @@ _METADATA_PARAMETERS: Final = frozenset(
         *("part_of", "retry_of", "superseded", "include_superseded", "since", "until", "window"),
         *("sort", "limit", "cursor", "all", "show", "q", "effect", "reason", "cancel", "answers"),
         *("lever", "from", "version", "repeat", "plan", "action", "filter", "rate", "max"),
-        *("options", "answer", "id", "overwrite", "skip", "dismiss", "search"),
+        *("options", "answer", "id", "overwrite", "skip", "dismiss", "search", "window_ms"),
+        *("from_environment", "promotion"),
         # An erasure needs no opt-in for its key, because its report does.
         *("key_name", "key_value", "executions", "include", "exclude"),
     }

@@ -17,6 +17,7 @@ from molecule.model.hybrid import relay
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMethod, ReplyT, RequestT
 from molecule.model.operations.base import Operation
 from molecule.model.operations.gateway import LIST_LISTENERS
+from molecule.model.operations.replays import REPLAY
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
 from molecule.node.access.audit.auditor import AuditedRequest
@@ -84,11 +85,15 @@ class HubRelay:
         call = ApiCall(operation, request.id, arguments, request.credentials)
         async with self._authorized(call, needs) as audited:
             allow_list.lookup(name)
+            if isinstance(request, d.ActRequest) and request.files:
+                raise allow_list.not_relayed("undeployed files")
             caller = callers.describe(audited.actor, call.credentials)
             message = relay.RelayedOperation(
                 caller=caller, operation=name, name=call.name, **fields
             )
-            view = await self._call(call, relay.CALL_OPERATION, message, _REPLY_S)
+            worker_ms = self._context.config.limits.worker_reply_ms_max
+            within_s = worker_ms / 1000 if operation is REPLAY else _REPLY_S
+            view = await self._call(call, relay.CALL_OPERATION, message, within_s)
             audited.revealed = [{"site": call.credentials.site}] if view.has_payloads else []
             return d.ReadReply(json=view.body, age_ms=view.age_ms)
 

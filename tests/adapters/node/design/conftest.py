@@ -1,5 +1,7 @@
 """The design API of one node, whose worker really parses and runs the files."""
 
+from functools import cached_property
+
 import pytest
 
 from molecule.access.policy import ADMIN
@@ -30,7 +32,11 @@ class DesignApi:
         owners += site.tenants.handlers
         gateway.service._queries.handlers |= find_handlers(ReadOperation, (*owners, site.sources))
         gateway.service._actions.handlers |= find_handlers(ActionOperation, owners)
-        self._api = Api(gateway)
+        self._gateway = gateway
+
+    @cached_property
+    def _api(self) -> Api:
+        return Api(self._gateway)
 
     async def __call__(self, request, body=None, *, actor=ADMIN, status=200, model=None):
         """Send a request such as `POST lint`. With `model`, validate the response against it."""
