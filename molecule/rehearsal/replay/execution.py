@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
-from molecule.component.contract import Reply, Request
+from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
@@ -19,13 +19,14 @@ from molecule.engine.protocol.instructions import (
     Commit,
     Confirmed,
     Finish,
+    JointWrite,
     PerformRequest,
     RunBatches,
     RunStep,
 )
 from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document, count_documents, is_batch
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 from molecule.model.replay_skips import NotReplayable, Skip
@@ -234,7 +235,10 @@ class ReplayedExecution(SimulatedExecution):
         step, joint = item.step, self._lists.joint_requests(item)
         if batch is not None:
             await asyncio.to_thread(self._record_batch, step, batch)
-        elif joint is not None and item.joint is not None and item.joint.documents:
+        elif joint is not None and joint.rows is not None and item.joint is not None:
+            await asyncio.to_thread(self._record_table, item, item.joint, joint.rows)
+            return joint.rows.reply("", Receipt(0, 0))
+        elif joint is not None:
             await asyncio.to_thread(self._record, step, item.effect_key, joint.read())
         else:
             self._record(step, item.effect_key, [item.request])
@@ -247,6 +251,25 @@ class ReplayedExecution(SimulatedExecution):
         if (response := self._reads.response(self._version, item)) is None:
             raise NotReplayable(Skip.NEEDS_RESPONSE)
         return response
+
+    def _record_table(self, item: PerformRequest, write: JointWrite, rows: JointRows) -> None:
+        """Record a whole list, of which the request describes only the first row."""
+        step, count = item.step, len(self._writes)
+        for part in rows.parts():
+            context = replace(write.context, names=part.names)
+            for document in part.rows.documents():
+                try:
+                    request = step.component.prepare(document, context)
+                except StepError as error:
+                    if not write.fails_alone(document, failures.from_error(error)):
+                        raise
+                    request = Request("", {"invalid": error.message})
+                self._record(step, item.effect_key if step.effect_key else document.id, [request])
+        if rows.gap and step_roles.needs_all_rows(step):
+            message = f"a replacement needs all rows, but {rows.gap}"
+            raise StepError(message, error_class=ErrorClass.PERMANENT, error_code="incomplete")
+        if len(self._writes) == count:
+            self._record(step, item.effect_key, [item.request])
 
     def _record_batch(self, step: StepNode, batch: PreparedWrite) -> None:
         for key, body in zip(batch.keys.all(), batch.rows.values(), strict=True):

@@ -226,6 +226,8 @@ def _failure(run: Replayed) -> Failure | None:
 
 
 def _json(value: Any) -> str:
+    if isinstance(value, bytes) and b"\0" in value:
+        value = f"{len(value):,} bytes with the checksum {zlib.crc32(value):08x}"
     return lossless_json.dumps(readable(value), default=str).decode()
 
 

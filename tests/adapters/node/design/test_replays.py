@@ -170,11 +170,11 @@ ROW = "fields: {id: integer, country: {type: text}}"
 
 async def test_one_row_of_a_watched_file_is_found_and_saved(shop):
     await shop.start(WATCH, {"schemas/row.yaml": ROW}, "triggers: {job: on}")
-    lines = "".join(f"{at},{'FR' if at == 2222 else 'DE'}\n" for at in range(3_000))
+    lines = "".join(f"{at},{'FR' if at == 2222 else 'DE'}\n" for at in range(2_300))
     (shop.folder / "a.csv").write_text(f"id,country\n{lines}")
     await shop.working.poll()
     await shop.working.settle()
-    assert shop.sql("SELECT count(*) FROM orders") == [(3_000,)]
+    assert shop.sql("SELECT count(*) FROM orders") == [(2_300,)]
     assert (await shop.replay(files=shop.files))["summary"] == "1 execution: 1 the same"
     for old, new, outcome in (
         ("id * 2", "'id = 2222 ? 0 : id * 2'", "different"),
@@ -188,6 +188,16 @@ async def test_one_row_of_a_watched_file_is_found_and_saved(shop):
         assert case["case"]["input"] == [{"id": 2222, "country": "FR"}]
     changed = await shop.replay(files=shop.edited("*.csv", "*.txt"))
     assert (changed["verdict"], reasons(changed)) == ("incomplete", {"trigger_changed": 1})
+
+
+async def test_every_row_of_a_table_replacement_is_compared(shop):
+    process = ORDERS.replace("sql.upsert", "sql.replace").replace(", match: [id]", "")
+    await shop.start(process.replace("steps:", "steps:\n  - {id: each, type: split, path: rows}"))
+    await shop.run({"rows": [{"id": at, "n": 1, "country": "DE"} for at in range(1_100)]})
+    assert shop.sql("SELECT count(*) FROM orders") == [(1_100,)]
+    (example,) = (await shop.replay(files=shop.edited("n * 2", "'id = 7 ? 0 : 2'")))["examples"]
+    first = example["differences"][0]
+    assert (example["outcome"], first["step"], first["after"]) == ("different", "store", "0")
 
 
 PULL = """\
