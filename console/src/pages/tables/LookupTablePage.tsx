@@ -1,3 +1,4 @@
+import { keepPreviousData } from "@tanstack/react-query";
 import { Download, FileSpreadsheet, Pencil, Upload } from "lucide-react";
 import { useMemo } from "react";
 import { useParams } from "wouter";
@@ -24,7 +25,13 @@ export default function LookupTablePage() {
   const query = useRead(
     "/processes/{process}/versions/{version}",
     { path: { process: shown?.process ?? "", version: shown?.version ?? "" } },
-    { enabled: Boolean(shown), staleTime: "static", refetchInterval: false },
+    {
+      enabled: Boolean(shown),
+      staleTime: "static",
+      refetchInterval: false,
+      // Another user's deployment must not close an open editor.
+      placeholderData: keepPreviousData,
+    },
   );
   const text = query.data?.files[path];
   return (

@@ -16,8 +16,11 @@ import { Destinations } from "./Destinations";
 import styles from "./deploy.module.css";
 import { withStepName } from "./warnings";
 
-function TestSummary({ workspace }: { workspace: Workspace }) {
-  const { data, error, isLoading } = useTests(workspace, workspace.files);
+function TestSummary({ workspace, plan }: Omit<Props, "planned">) {
+  const { data, error, isLoading } = useTests(workspace, {
+    ...workspace.files,
+    ...plan.merged_files,
+  });
   if (isLoading) return "Running…";
   if (error || data?.findings.length) return <Badge tone="danger">Could not run</Badge>;
   if (!data?.cases.length) return "None";
@@ -72,7 +75,7 @@ export function Plan({ workspace, plan, planned }: Props) {
           Environment: `${plan.environment}${plan.is_new ? " (will be created)" : ""}`,
           Version: <PlannedVersion {...planned} />,
           Listener: planned.listener && <code>{planned.listener}</code>,
-          "Test cases": <TestSummary workspace={workspace} />,
+          "Test cases": <TestSummary {...{ workspace, plan }} />,
         }}
       />
       {problems.length > 0 && (
