@@ -126,5 +126,7 @@ class ProcessTranslator:
             is_dispatched = self._calls.is_dispatched(self._component.id)
             skips = trigger["type"] == "schedule" and not is_dispatched
             process["options"] = {"overlap": "skip" if skips else "queue"}
+        if trigger != _CALLED:  # Boomi reads an absent profile element as empty.
+            process.setdefault("options", {})["missing_fields"] = "warn"
         process |= self._translation.process_fields.get(self._component.name, {})
         return process | {"steps": steps}

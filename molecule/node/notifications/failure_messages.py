@@ -8,6 +8,7 @@ from typing import Final
 from urllib.parse import quote
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.alerting.alert_catalog import ALERTS, render_text
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.node.access.site_attachment_records import MANAGED
@@ -29,7 +30,13 @@ class FailureMessages:
     shares_error_messages: bool
 
     def word(self, state: ClusterState, route: Route, notice: Notification) -> Notification:
-        """Return a failure with its title, cause and link, and any other kind unchanged."""
+        """Return a failure with its title, cause and link, or an alert as the route may see it."""
+        if notice.kind == "alert" and "new_name" in notice.labels:
+            if route.error_messages and not self._is_withheld(state, route):
+                return notice
+            shared = {**notice.labels, "new_name": "withheld"}  # It comes from the source's data.
+            summary = render_text(ALERTS[notice.name].summary, shared)
+            return replace(notice, title=summary, labels=shared)
         if notice.kind != "failure":
             return notice
         labels = notice.labels
@@ -41,14 +48,17 @@ class FailureMessages:
         link = f"{self.public_url}/executions/{quote(labels['execution'], safe='')}"
         return replace(notice, title=title, text=self._cause(state, route, notice), runbook=link)
 
+    def _is_withheld(self, state: ClusterState, route: Route) -> bool:
+        # The hub's routes remain after the site has disconnected from it.
+        is_from_hub = state.access.get(MANAGED.name, route.environment) is not None
+        return is_from_hub and not self.shares_error_messages
+
     def _cause(self, state: ClusterState, route: Route, notice: Notification) -> str:
         if notice.labels["state"] == "COMPLETED":
             return f"Dead letters: {notice.labels['dead_letters']}"
         code = notice.labels.get("error_code", "")
         if not notice.text or not route.error_messages:
             return code
-        # The hub's routes remain after the site has disconnected from it.
-        is_from_hub = state.access.get(MANAGED.name, route.environment) is not None
-        if is_from_hub and not self.shares_error_messages:
+        if self._is_withheld(state, route):
             return f"{code} (the site's setting `site.share` withholds error messages)".strip()
         return notice.text
