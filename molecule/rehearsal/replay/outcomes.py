@@ -90,7 +90,7 @@ class BothRuns:
             return self._changed("different", changes, None)
         return None
 
-    def _rejected_by_trigger(self) -> list[FailedDocument]:
+    def _rejected_by_trigger(self) -> Sequence[FailedDocument]:
         """Return the first stored record that a trigger's new schema does not accept."""
         old, new = self.before.version, self.after.version
         is_changed = old.trigger.get("schema") != new.trigger.get("schema")
