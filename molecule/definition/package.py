@@ -663,6 +663,7 @@ def _merge(stored: Environment, added: Environment) -> Environment:
         {**stored.sites, **added.sites},
         (*stored.key_tables, *added.key_tables),
         stored.draft_writes if added.draft_writes is None else added.draft_writes,
+        stored.require_replay if added.require_replay is None else added.require_replay,
     )
 
 

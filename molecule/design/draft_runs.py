@@ -26,6 +26,7 @@ from molecule.rehearsal.simulation_dependencies import LocalExecutor
 
 _LISTED_MAX: Final = 100
 _LISTED_BYTES_MAX: Final = 4 * 1024 * 1024
+_ACTUAL_BYTES_MAX: Final = 64 * 1024
 _PROBLEM_LENGTH_MAX: Final = 10_000
 _NOTHING_RAN: Final[Mapping[str, Any]] = {
     "findings": [],
@@ -197,9 +198,11 @@ def run_tests(task: TaskInput) -> dict[str, Any]:
 
     async def run_case(case: Case, local: LocalExecutor) -> dict[str, Any]:
         runner = suite.CaseRunner(repository, case, task.limits, local)
+        actual = None
         try:
             async with asyncio.timeout(deadline_s - time.monotonic()):
                 problems = (await runner.result(crash_everywhere=False)).problems
+                actual = await runner.accepted_expectation() if problems else None
         except TimeoutError:
             problems = (f"the tests took over {TIME_S_MAX} s: run `molecule process test` instead",)
         return {
@@ -208,6 +211,7 @@ def run_tests(task: TaskInput) -> dict[str, Any]:
             "line": case.line,
             "passed": not problems,
             "problems": [problem[:_PROBLEM_LENGTH_MAX] for problem in problems],
+            "actual": actual if len(lossless_json.dumps(actual)) <= _ACTUAL_BYTES_MAX else None,
         }
 
     async def run_all(local: LocalExecutor) -> list[dict[str, Any]]:

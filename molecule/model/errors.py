@@ -211,6 +211,15 @@ class ChecksFailed(Conflict):
     code = "checks_failed"
 
 
+class ReplayNotAccepted(Conflict):
+    """The environment requires replay, and past inputs differ, fail or could not be replayed.
+
+    If that is intended, repeat the request with the `accept_replay` value of this error.
+    """
+
+    code = "replay_not_accepted"
+
+
 class TestsRequired(Conflict):
     """The environment requires passing process tests, and the request contains no test cases."""
 

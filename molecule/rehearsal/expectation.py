@@ -13,7 +13,7 @@ from molecule.engine.protocol.instructions import FailedDocument
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.exact_number import ExactNumber
 from molecule.rehearsal import output_expectation
-from molecule.rehearsal.case_files import display_name
+from molecule.rehearsal.case_files import EXPECTABLE_STATES, display_name
 from molecule.rehearsal.mock_targets import RecordedEffect, readable
 from molecule.rehearsal.simulated_execution import RunResult
 
@@ -57,6 +57,33 @@ def problems(
     elif result.response_error:
         messages.append(f"answer: {result.response_error}")
     return [*messages, *output_expectation.problems(expect, result, steps)]
+
+
+def accepted(
+    expect: Mapping[str, Any], result: RunResult, steps: Mapping[str, StepNode]
+) -> dict[str, Any] | None:
+    """Return expectations of the same detail that the result meets, or None if there are none."""
+    updated = {**expect, "state": str(result.state)}
+    updated.pop("error", None)
+    if result.failure is not None:
+        updated["error"] = result.failure.code
+    if "documents" in expect:
+        updated["documents"] = result.documents
+    for name, actual in (
+        ("effects", effects(result.effects, steps)),
+        ("dead_letters", dead_letters(result.dead_letters, steps)),
+    ):
+        if name in expect:
+            known = len(expect[name])
+            updated[name] = _project(expect[name], actual[:known]) + actual[known:]
+    if "answer" in expect:
+        updated["answer"] = response = answer(result.answer)
+        if response and isinstance(expect["answer"], Mapping):
+            (updated["answer"],) = _project([expect["answer"]], [response])
+    updated |= output_expectation.actual_outputs(expect, result, steps)
+    plain: dict[str, Any] = lossless_json.loads_stored(lossless_json.dumps(readable(updated)))
+    is_met = result.state in EXPECTABLE_STATES and not problems(plain, result, steps)
+    return plain if is_met else None
 
 
 def crash_difference(baseline: RunResult, result: RunResult, steps: Mapping[str, StepNode]) -> str:

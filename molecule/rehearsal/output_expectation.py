@@ -19,23 +19,38 @@ def problems(
 ) -> Iterator[str]:
     """Yield one message for each list of documents that differs."""
     ignore = expect.get("ignore", ())
+    outputs = actual_outputs(expect, result, steps)
     for name, expected in expect.get("sent", {}).items():
         step = steps[name]
-        actual = [
-            document
-            for effect in result.effects
-            if effect.step == step.path
-            for document in _documents(effect, step)
-        ]
+        actual = outputs["sent"][name]
         comparison = Comparison(
             [*ignore, *(_SET_BY_MAIL if step.type == "mail.send" else ())],
             are_rows=step.type.startswith("sql."),
         )
         yield from _message(f"{name} sent", comparison.differences(expected, actual))
     if "returned" in expect:
-        returned = [result.answer.body] if result.answer else result.documents
-        differences = Comparison(ignore).differences(expect["returned"], returned)
+        differences = Comparison(ignore).differences(expect["returned"], outputs["returned"])
         yield from _message("the process returned", differences)
+
+
+def actual_outputs(
+    expect: Mapping[str, Any], result: RunResult, steps: Mapping[str, StepNode]
+) -> dict[str, Any]:
+    """Return the result's counterparts of the `sent` and `returned` that a case expects."""
+    sent = {
+        name: [
+            document
+            for effect in result.effects
+            if effect.step == steps[name].path
+            for document in _documents(effect, steps[name])
+        ]
+        for name in expect.get("sent", {})
+    }
+    outputs = {
+        "sent": sent,
+        "returned": [result.answer.body] if result.answer else result.documents,
+    }
+    return {name: value for name, value in outputs.items() if name in expect}
 
 
 def _documents(effect: RecordedEffect, step: StepNode) -> list[Any]:

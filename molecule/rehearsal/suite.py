@@ -141,6 +141,13 @@ class CaseRunner:
         messages = [f"crash {', '.join(points)}: {other}" for other, points in where.items()]
         return self._result(tuple(messages), crashes=len(baseline.crash_points))
 
+    async def accepted_expectation(self) -> dict[str, Any] | None:
+        """Return the `expect` with which a failing case would pass, if there is one."""
+        outcome = await self._run_once(self.case.crash)
+        if isinstance(outcome, str) or (self.case.crash is not None and not outcome.has_crashed):
+            return None
+        return expectation.accepted(self.case.expect, outcome, steps_by_name(self._definition))
+
     def _result(self, problems: tuple[str, ...], *, crashes: int = 0) -> Result:
         case = self.case
         return Result(case.process, case.name, case.file, case.line, problems, crashes)

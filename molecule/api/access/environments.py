@@ -36,6 +36,7 @@ class SwitchesBody(ChangeBody):
 
     record_documents: bool | None = None
     draft_writes: bool | None = None
+    require_replay: bool | None = None
 
 
 class EnvironmentSwitches(Shape):
@@ -45,6 +46,7 @@ class EnvironmentSwitches(Shape):
     record_documents: bool = Field(description="Executions keep a sample of each step's output.")
     recording_overrides: dict[str, bool] = Field(description="Processes with their own switch.")
     draft_writes: bool = Field(description="A draft's step may write, after a confirmation.")
+    require_replay: bool = Field(False, description="Each change is replayed on past inputs first.")
 
 
 def router(api: ApiContext) -> APIRouter:

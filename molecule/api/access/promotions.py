@@ -10,7 +10,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
 from molecule.api.schemas.base_models import OpenShape, Shape
-from molecule.api.schemas.environment_policies import ChangeBody
+from molecule.api.schemas.environment_policies import ChangeBody, PromotionApprovalBody
 from molecule.model.operations import promotions
 
 _Id = Annotated[str, Path(min_length=1, max_length=256)]
@@ -47,6 +47,8 @@ class ChangeSetShape(OpenShape):
     reason: str
     requested_at_ms: int
     checks: list[str] = Field(description="The checks that the new versions have passed.")
+    replay: str = Field("", description="The counts of a replay that the environment required.")
+    replay_accepted_by: str = ""
     decided_by: str
     decided_at_ms: int
     decision_reason: str
@@ -86,11 +88,15 @@ def router(api: ApiContext) -> APIRouter:
         """Show a promotion request or an entry of the deployment history, with its diff."""
         return await api.read(request, promotions.GET_PROMOTION, name=promotion, query=_SHOW)
 
-    @routes.post("/promotions/{promotion}/approve", **decision)
+    @routes.post(
+        "/promotions/{promotion}/approve",
+        **response_docs(ChangeSetShape),
+        openapi_extra=request_body_docs(PromotionApprovalBody),
+    )
     async def approve_promotion(request: Request, promotion: _Id) -> Response:
         """Approve another user's request, which deploys it."""
         operation = promotions.APPROVE_PROMOTION
-        return await api.run_action(request, operation, promotion, model=ChangeBody)
+        return await api.run_action(request, operation, promotion, model=PromotionApprovalBody)
 
     @routes.post("/promotions/{promotion}/reject", **decision)
     async def reject_promotion(request: Request, promotion: _Id) -> Response:

@@ -50,6 +50,10 @@ class ReplayBody(CandidateBody):
     limit: int | None = Field(
         None, ge=1, le=1_000_000, description="The number of executions. Default: 10,000."
     )
+    values: bool | None = Field(
+        None, description="If false, the examples have no `differences`, which hold payloads."
+    )
+    execution: str | None = Field(None, max_length=256, description="Replay only this execution.")
     cursor: str | None = Field(
         None, max_length=65_536, description="The `next` value of the previous page."
     )

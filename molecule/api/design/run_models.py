@@ -133,6 +133,9 @@ class DraftTestResult(Shape):
     line: int
     passed: bool
     problems: list[str]
+    actual: dict[str, Any] | None = Field(
+        None, description="For a failed case, the `expect` that accepts its new result."
+    )
 
 
 class DraftTests(Shape):

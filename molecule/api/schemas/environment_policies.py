@@ -15,6 +15,18 @@ class ChangeBody(Body):
     reason: str = Field("", description="Reason for the change.")
 
 
+class AcceptanceBody(Body):
+    """A deployment that may accept the result of a required replay."""
+
+    accept_replay: str | None = Field(
+        None, max_length=64, description="The ID from a `replay_not_accepted` error."
+    )
+
+
+class PromotionApprovalBody(ChangeBody, AcceptanceBody):
+    """The approval of a promotion request."""
+
+
 class QuotaBody(ChangeBody):
     """The quotas to change. A quota of 0 is removed."""
 

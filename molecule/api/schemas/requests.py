@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final, Literal, Self
 from pydantic import Field, model_validator
 
 from molecule.api.schemas.base_models import Body
+from molecule.api.schemas.environment_policies import AcceptanceBody
 from molecule.api.schemas.merges import ChoicesBody, DraftBaseBody
 from molecule.model.naming.locations import DEFAULT_LOCATION
 from molecule.model.settings.connection_gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
@@ -322,7 +323,7 @@ class FileInBase64(Body):
             raise ValueError(str(error)) from None
 
 
-class ActivationBody(Body):
+class ActivationBody(AcceptanceBody):
     """The part that a promotion and a rollback have in common."""
 
     files: dict[str, str | FileInBase64] = Field(

@@ -7,7 +7,14 @@ from cyclopts import App, Parameter
 
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    AcceptReplay,
+    CommonOptions,
+    PageOptions,
+    non_empty,
+)
 from molecule.client import routes
 from molecule.client.routes import Route
 
@@ -43,11 +50,17 @@ def show(promotion: _Promotion, *, shared: CommonOptions = SHARED) -> None:
 
 
 @app.command
-def approve(promotion: _Promotion, *, reason: _Reason = "", shared: CommonOptions = SHARED) -> None:
+def approve(
+    promotion: _Promotion,
+    *,
+    reason: _Reason = "",
+    accept_replay: AcceptReplay = "",
+    shared: CommonOptions = SHARED,
+) -> None:
     """Approve another user's request, deploy it, and print its diff."""
     with shared.cluster() as cluster:
         diff = _fetch(cluster, promotion)["diff"] if shared.output == "table" else ""
-        result = _decide(cluster, routes.APPROVE_PROMOTION, promotion, reason)
+        result = _decide(cluster, routes.APPROVE_PROMOTION, promotion, reason, accept_replay)
     _print_change({**result, "diff": diff} if diff else result, shared)
 
 
@@ -97,9 +110,13 @@ def _fetch(cluster: ClusterClient, promotion: str) -> dict[str, Any]:
     return dict(cluster.request(request).value)
 
 
-def _decide(cluster: ClusterClient, route: Route, promotion: str, reason: str) -> dict[str, Any]:
+def _decide(
+    cluster: ClusterClient, route: Route, promotion: str, reason: str, accept_replay: str = ""
+) -> dict[str, Any]:
     request = route.request(
-        f"{route.verb} promotion {promotion}", promotion, body=non_empty(reason=reason)
+        f"{route.verb} promotion {promotion}",
+        promotion,
+        body=non_empty(reason=reason, accept_replay=accept_replay),
     )
     return dict(cluster.request(request).value)
 
@@ -118,7 +135,8 @@ def _print_change(change: Mapping[str, Any], shared: CommonOptions) -> None:
     if shared.output != "table":
         output.show(change, form=shared.output)
         return
-    details = ("diff", "processes", "changes_settings")
+    unused = (name for name in ("replay", "replay_accepted_by") if not change.get(name))
+    details = ("diff", "processes", "changes_settings", *unused)
     fields = {name: value for name, value in change.items() if name not in details}
     output.print_fields({**fields, "changes": _describe(change)})
     if change.get("diff"):

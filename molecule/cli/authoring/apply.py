@@ -10,7 +10,7 @@ from molecule.cli.authoring import plan_output, required_tests, undeploy
 from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
+from molecule.cli.client.options import SHARED, AcceptReplay, CommonOptions, confirm, non_empty
 from molecule.client import routes
 
 _FOLDERS: Final = ("processes", "connections", "connectors", "tables", "functions", "schemas")
@@ -75,6 +75,7 @@ def apply(
         ),
     ] = False,
     conflicts: ConflictOptions = UNSETTLED,
+    accept_replay: AcceptReplay = "",
     yes: Annotated[bool, Parameter(help="Skip the confirmation prompt of --prune.")] = False,
     shared: CommonOptions = SHARED,
 ) -> int:
@@ -92,6 +93,7 @@ def apply(
         body={
             "files": files,
             **conflicts.body(),
+            **non_empty(accept_replay=accept_replay),
             **({"remove_needed": True} if remove_needed else {}),
         },
     )

@@ -14,7 +14,7 @@ from molecule.cli.authoring.apply import announce_rollout
 from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, version_lookup
 from molecule.cli.client.api_client import ApiRequest
-from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+from molecule.cli.client.options import SHARED, AcceptReplay, CommonOptions, non_empty
 from molecule.client import routes
 
 _Reason = Annotated[
@@ -58,6 +58,7 @@ def promote(
     reason: _Reason = "",
     file: _Repository = Path(),
     conflicts: ConflictOptions = UNSETTLED,
+    accept_replay: AcceptReplay = "",
     shared: CommonOptions = SHARED,
 ) -> None:
     """Activate in one environment the version that is active in another."""
@@ -65,7 +66,7 @@ def promote(
     body |= non_empty(version=version_lookup.hash_prefix(shared, process, version), reason=reason)
     if trigger:
         body["trigger_on"] = trigger == "on"
-    body |= conflicts.body()
+    body |= conflicts.body() | non_empty(accept_replay=accept_replay)
     call = routes.PROMOTE.request(f"promote {process} from {from_} to {to}", process, body=body)
     _activate(call, file, shared)
 
@@ -87,6 +88,7 @@ def rollback(
     ] = "",
     reason: _Reason = "",
     file: _Repository = Path(),
+    accept_replay: AcceptReplay = "",
     shared: CommonOptions = SHARED,
 ) -> None:
     """Reactivate the previous version of a process."""
@@ -95,6 +97,7 @@ def rollback(
         version=version_lookup.hash_prefix(shared, process, to),
         reason=reason,
     )
+    body |= non_empty(accept_replay=accept_replay)
     _activate(routes.ROLL_BACK.request(f"roll back {process}", process, body=body), file, shared)
 
 

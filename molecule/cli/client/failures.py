@@ -74,6 +74,7 @@ _HINTS: Final = {
     "credential_not_approved": "correct the address, or ask an administrator to approve it",
     "approval_required": "see the pending requests with: molecule promotion list",
     "checks_failed": "fix the listed problems; `molecule process test` and `lint` show them too",
+    "replay_not_accepted": "see examples of the differences with: molecule process replay",
     "tests_required": "add test cases under tests/, and pass that repository with --file",
     "overloaded": "wait, then retry the command",
     "witness_node": "add a full voter to the context, or start one",

@@ -87,6 +87,10 @@ RunEnvironment = Annotated[
 Overwrite = Annotated[
     bool, Parameter(help="Allow old or partial data to replace what a target holds.")
 ]
+AcceptReplay = Annotated[
+    str,
+    Parameter(help="Accept the result of a required replay, by the ID that its refusal printed."),
+]
 RunVersion = Annotated[
     str, Parameter(help="Content hash of the process version to run. Default: the active version.")
 ]

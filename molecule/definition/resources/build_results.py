@@ -221,6 +221,8 @@ class Environment:
     """The key tables that processes may use; empty if they may use any."""
     draft_writes: bool | None = None
     """Whether a draft's step may write to a real system; None if the file leaves it out."""
+    require_replay: bool | None = None
+    """Whether each change is replayed before it is deployed; None if the file leaves it out."""
 
     def records_documents(self, process: str) -> bool:
         """Return whether executions of the process record samples of their steps' outputs."""

@@ -41,6 +41,7 @@ _ENVIRONMENT_FIELDS = (
     "routes",
     "record_documents",
     "draft_writes",
+    "require_replay",
     "sites",
     "key_tables",
 )
@@ -176,6 +177,7 @@ def read_environment(
     declared = root.items.get("key_tables")
     key_tables = (reader.texts(declared, "key_tables") if declared is not None else None) or ()
     writes = root.items.get("draft_writes")
+    replay = root.items.get("require_replay")
     environment = Environment(
         stem,
         routes=routes,
@@ -183,6 +185,7 @@ def read_environment(
         sites=sites,
         key_tables=key_tables,
         draft_writes=None if writes is None else _switch(writes, "draft_writes", reader),
+        require_replay=None if replay is None else _switch(replay, "require_replay", reader),
         **shared,
     )
     return environment, nodes

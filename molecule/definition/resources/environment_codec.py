@@ -42,6 +42,8 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
         stored["key_tables"] = sorted(set(environment.key_tables))
     if environment.draft_writes:
         stored["draft_writes"] = True
+    if environment.require_replay:
+        stored["require_replay"] = True
     return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
@@ -59,6 +61,7 @@ def decode(settings: bytes) -> Environment:
             stored.get("sites", {}),
             tuple(stored.get("key_tables", ())),
             stored.get("draft_writes"),
+            stored.get("require_replay"),
         )
     except (orjson.JSONDecodeError, KeyError, TypeError):
         raise DamagedData(
@@ -107,3 +110,8 @@ def open_route(
         f"the environment settings do not include the connection {route.connection} used by "
         f"route {name}"
     )
+
+
+def requires_replay(settings: bytes) -> bool:
+    """Return whether stored settings, which are empty for a new environment, require replay."""
+    return b'"require_replay"' in settings and bool(decode(settings).require_replay)

@@ -12,6 +12,8 @@ import yaml
 
 from molecule.model.encoding.exact_number import ExactNumber
 
+FLAGS: Final = ("draft_writes", "require_replay")
+"""The settings that are only on or off. They are stored only while they are on."""
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 _INCLUDES: Final = "# Includes console changes:"
 _INCLUDES_LINE: Final = re.compile(_INCLUDES.encode() + rb"([0-9a-f ]*)\r?\n")
@@ -28,8 +30,7 @@ def format_environment(settings: Mapping[str, Any]) -> str:
     text: str = yaml.dump(
         parts, Dumper=PortableDumper, sort_keys=False, allow_unicode=True, width=math.inf
     )
-    if settings.get("draft_writes"):
-        text += "draft_writes: on\n"
+    text += "".join(f"{name}: on\n" for name in FLAGS if settings.get(name))
     for section in filter(settings.get, ("triggers", "record_documents")):
         text += f"{section}:\n"
         for process, is_on in sorted(settings[section].items()):

@@ -60,6 +60,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     **{(name, "use_connection"): 9 for name in ("as2.send", "edi.send")},
     ("environments", "draft_writes"): 8,
     ("environments", "key_tables"): 8,
+    ("environments", "require_replay"): 10,
     ("combine", "format=text"): 8,
     ("combine", "separator"): 8,
     ("data.encode", "line_length"): 8,

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.definition.resources.environment_export import format_environment
+from molecule.definition.resources.environment_export import FLAGS, format_environment
 from molecule.definition.syntax import misread_numbers
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
@@ -18,7 +18,7 @@ KeyPath = tuple[str, ...]
 
 _WITH_FIELDS: Final = ("connections", "routes")
 _SECTIONS: Final = (*_WITH_FIELDS, "values", "triggers", "record_documents", "sites", "key_tables")
-_SWITCH_SECTIONS: Final = ("triggers", "record_documents", "draft_writes")
+_SWITCH_SECTIONS: Final = ("triggers", "record_documents", *FLAGS)
 _SWITCHES: Final = {"on": True, "true": True, "off": False, "false": False}
 
 
@@ -41,7 +41,7 @@ def has_fields(path: KeyPath) -> bool:
 def of_stored(settings: bytes) -> Tree:
     """Return the tree of stored settings, which are empty for a new environment."""
     stored = lossless_json.loads_stored(settings or b"{}")
-    tree = {name: stored[name] for name in (*_SECTIONS, "draft_writes") if stored.get(name)}
+    tree = {name: stored[name] for name in (*_SECTIONS, *FLAGS) if stored.get(name)}
     tree["routes"] = {name: route["written"] for name, route in tree.get("routes", {}).items()}
     tree["key_tables"] = dict.fromkeys(tree.get("key_tables", ()), True)
     return tree
@@ -50,7 +50,7 @@ def of_stored(settings: bytes) -> Tree:
 def of_file(content: bytes, limits: Limits) -> Tree | None:
     """Return the tree of an environment file, or None if it does not have that layout."""
     root = load(content, Findings("", limit=1), limits)
-    if root is None or root.items.keys() - {*_SECTIONS, "environment", "draft_writes"}:
+    if root is None or root.items.keys() - {*_SECTIONS, "environment", *FLAGS}:
         return None
     try:
         tree: Tree = _value(root, ())
@@ -94,7 +94,7 @@ def to_file(environment: str, tree: Tree) -> bytes:
     stored = {"environment": environment, "values": {}, "connections": {}, **tree}
     stored["routes"] = {name: {"written": each} for name, each in tree.get("routes", {}).items()}
     stored["key_tables"] = sorted(tree.get("key_tables", ()))
-    switched_off = "draft_writes: off\n" if tree.get("draft_writes") is False else ""
+    switched_off = "".join(f"{name}: off\n" for name in FLAGS if tree.get(name) is False)
     return (format_environment(stored) + switched_off).encode()
 
 

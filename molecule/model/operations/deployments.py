@@ -24,6 +24,7 @@ class MergeArguments(TypedDict, total=False):
     overwrite: bool
     refuse_drift: bool
     remove_needed: bool
+    accept_replay: str
 
 
 class ApplyArguments(MergeArguments, total=False):
@@ -59,6 +60,7 @@ class RollbackArguments(ActivationArguments, total=False):
     """The environment in which to roll back."""
 
     environment: str
+    accept_replay: str
 
 
 GET_VERSION = ReadOperation(

@@ -43,6 +43,7 @@ class SwitchArguments(ReasonArguments, total=False):
 
     record_documents: bool
     draft_writes: bool
+    require_replay: bool
 
 
 LIST_ENVIRONMENTS = ReadOperation(

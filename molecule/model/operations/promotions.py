@@ -6,6 +6,13 @@ The handlers check each permission for every process that a request changes.
 from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
 from molecule.model.operations.scopes import Scope
 
+
+class ApprovalArguments(ReasonArguments, total=False):
+    """The approver's reason, and their acceptance of a required replay's result."""
+
+    accept_replay: str
+
+
 LIST_PROMOTIONS = ReadOperation(
     "promotions", permission="promotion.list", scope=Scope.FILTERED, whole_list=True, redact=False
 )
@@ -17,8 +24,9 @@ LIST_DEPLOYMENTS = ReadOperation(
 )
 APPROVE_PROMOTION = ActionOperation(
     "approve_promotion",
-    ReasonArguments,
+    ApprovalArguments,
     idempotent=False,
+    needs_worker=True,
     permission="promotion.approve",
     scope=Scope.FILTERED,
     redact=False,

@@ -20,6 +20,7 @@ class ReplayArguments(MergeArguments, total=False):
     cursor: str
     execution: str
     expect: str
+    values: bool
 
 
 # The handlers require more permissions for examples, undeployed files and reads.

@@ -10,6 +10,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.definition.resources import stored_connections
+from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.alerting.notification_routes import routes_from_settings
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.base import USE_CONNECTION
@@ -65,7 +66,7 @@ class ApplyChanges:
                 )
             )
             or self._before.get("key_tables") != self._after.get("key_tables")
-            or self._before.get("draft_writes") != self._after.get("draft_writes")
+            or any(self._before.get(name) != self._after.get(name) for name in FLAGS)
             or not self._before
         ):
             policy.require(actor, permission, Resource(self._environment))

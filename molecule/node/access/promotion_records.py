@@ -72,6 +72,10 @@ class ChangeSet:
     decision_reason: str = ""
     index: int = 0
     """The log index from which the change was in effect."""
+    replay: str = ""
+    """The counts of the latest replay, if the environment required one."""
+    replay_acceptance: str = ""
+    replay_accepted_by: str = ""
 
 
 CHANGE_SETS: Final = RecordKind("change_set", ChangeSet)
@@ -110,6 +114,16 @@ def outdated_part(state: ClusterState, content: Content) -> str:
         if _active(state, content.environment, item.process) not in expected:
             return f"process {item.process}"
     return ""
+
+
+def only_restores(state: ClusterState, content: Content) -> bool:
+    """Return whether a change keeps the settings, and activates only versions that ran here."""
+    for item in content.new_versions:
+        active = state.deployments.get((content.environment, ProcessName(item.process)))
+        earlier = [active.replaced, *(each.version for each in active.former)] if active else []
+        if item.version not in earlier:
+            return False
+    return not content.changes_settings
 
 
 def requested_versions(state: ClusterState) -> set[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""Create environments, and turn document recording and writes from drafts on or off.
+"""Create environments, and switch document recording, writes from drafts and required replay.
 
 Both change the settings that an environment file holds, so they pass the promotion gate and appear
 in the deployment history.
@@ -13,6 +13,7 @@ import orjson
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import environment_codec, new_fields
 from molecule.definition.resources.build_results import Environment
+from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import AlreadyExists, Conflict, NeedsFinalize
 from molecule.model.operations import environments
@@ -55,16 +56,15 @@ class EnvironmentSwitches:
             raise AlreadyExists(f"environment {call.name} already exists: choose another name")
         is_on = call.arguments["kind"] == "development"
         empty = environment_codec.encode(Environment(call.name), {})
-        return await self._store(call, _switched(empty, records=is_on, writes=is_on), expected="")
+        wanted = {"record_documents": is_on, "draft_writes": is_on}
+        return await self._store(call, _switched(empty, wanted), expected="")
 
     @handles_action(environments.SET_SWITCHES)
     async def _set(self, call: ActionCall[environments.SwitchArguments]) -> View:
         require_environment(self.state(), call.name)
         expected, wanted = settings_digest(self.state(), call.name), call.arguments
         current = await self.sources.settings(call.name)
-        settings = _switched(
-            current, records=wanted.get("record_documents"), writes=wanted.get("draft_writes")
-        )
+        settings = _switched(current, wanted)
         return await self._store(call, settings, expected=expected)
 
     async def _store(self, call: ActionCall[Any], settings: bytes, *, expected: str) -> View:
@@ -76,6 +76,9 @@ class EnvironmentSwitches:
                 f"nodes and run `{FINALIZE_COMMAND}` first",
                 command=FINALIZE_COMMAND,
             )
+        if view["require_replay"]:
+            rules = new_fields.rules_of("environments", "require_replay")
+            self.records.require_rules(rules, "require_replay")
         actor = protobuf_conversion.actor_to_wire(call.actor)
         current = await self.sources.settings(call.name)
         commands = [
@@ -91,24 +94,27 @@ class EnvironmentSwitches:
                 raise Conflict(f"the settings of {call.name} changed in the meantime: try again")
             return await self.forwarder.propose_with_retry(commands, within_s=call.within_s)
 
-        proposal = Proposal(call.actor, "apply", call.name, commands, call.reason, {}, settings)
+        proposal = Proposal(
+            call.actor, "apply", call.name, commands, call.reason, {}, settings, is_switch=True
+        )
         result = await self.gate.deploy(proposal, commit, within_s=call.within_s)
         rejections.require_applied(result, environment=call.name)
         await call.wait_until_visible()
         return view
 
 
-def _switched(settings: bytes, *, records: bool | None, writes: bool | None) -> bytes:
+def _switched(settings: bytes, wanted: Mapping[str, Any]) -> bytes:
     """Return the settings with the given switches. A process keeps its own recording switch."""
     stored = lossless_json.loads_stored(settings)
-    if records is not None:
+    if (records := wanted.get("record_documents")) is not None:
         recorded = stored.pop("record_documents", {})
         recorded.pop(_EVERY_PROCESS, None)
         if recorded := recorded | ({_EVERY_PROCESS: True} if records else {}):
             stored["record_documents"] = recorded
-    if writes is not None:
-        stored.pop("draft_writes", None)
-        stored |= {"draft_writes": True} if writes else {}
+    for name in FLAGS:
+        if wanted.get(name) is not None:
+            stored.pop(name, None)
+            stored |= {name: True} if wanted[name] else {}
     return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
@@ -120,4 +126,5 @@ def _view(settings: bytes) -> View:
         "record_documents": recorded.pop(_EVERY_PROCESS, False),
         "recording_overrides": recorded,
         "draft_writes": bool(environment.draft_writes),
+        "require_replay": bool(environment.require_replay),
     }

@@ -101,6 +101,8 @@ def summary(
         "reason": change.reason,
         "requested_at_ms": change.requested_at_ms,
         "checks": list(change.checks),
+        "replay": change.replay,
+        "replay_accepted_by": change.replay_accepted_by,
         "decided_by": change.decided_by,
         "decided_at_ms": change.decided_at_ms,
         "decision_reason": change.decision_reason,

@@ -9,14 +9,15 @@ from typing import Final, NoReturn
 
 import structlog
 
-from molecule.access.policy import Actor
+from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
+from molecule.definition.resources.environment_codec import requires_replay
 from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
-from molecule.node.access.promotion_records import ChangeSet, Content, ProcessChange
+from molecule.node.access.promotion_records import OPEN, ChangeSet, Content, ProcessChange
 from molecule.node.access.promotion_rules import PromotionRule
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections
@@ -25,6 +26,7 @@ from molecule.node.replication.proposer import GroupResult
 from molecule.node.tenants import promotion_diffs
 from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
 from molecule.node.tenants.promotion_checks import VersionChecker
+from molecule.node.tenants.replay_findings import ReplayCheck
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()
@@ -47,6 +49,9 @@ class Proposal:
     settings: bytes = b""
     packages: Mapping[str, bytes] = field(default_factory=dict)
     """The packages that may not be stored yet, by process."""
+    accept_replay: str = ""
+    is_switch: bool = False
+    """Whether the request only sets switches by name, none of which changes a result."""
 
 
 class PromotionGate:
@@ -59,8 +64,10 @@ class PromotionGate:
         forwarder: Forwarder,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        replay: ReplayCheck,
         limits: Limits,
     ) -> None:
+        self._replay = replay
         self._store = store
         self._forwarder = forwarder
         self._sources = sources
@@ -73,7 +80,7 @@ class PromotionGate:
     ) -> GroupResult:
         """Return the result of `commit` if the environment's rule allows the proposal now.
 
-        Raises `ChecksFailed`, or `ApprovalRequired` after storing a request.
+        Raises `ChecksFailed`, `ReplayNotAccepted`, or `ApprovalRequired` after storing a request.
         """
         state, environment = self._state(), proposal.environment
         site_attachment_records.require_unmanaged(state, proposal.actor, environment)
@@ -84,10 +91,17 @@ class PromotionGate:
             unchanged = GroupResult(state.index, tuple(Applied() for _ in proposal.commands))
             return await commit() if rule is None else unchanged
         change = await self._describe(proposal, content)
+        needs_approval = False
         if rule is not None and not self._is_cleared_rollback(change):
             change = replace(change, checks=await self._check(proposal, content, rule))
-            if rule.approval:
-                await self._request_approval(proposal, change, within_s=within_s)
+            needs_approval = rule.approval
+        if proposal.actor.kind is ActorKind.HUB:
+            change, is_held = await self._replay_rollout(proposal, change)
+            needs_approval = needs_approval or is_held
+        else:
+            change = await self._require_replay(proposal, change)
+        if needs_approval:
+            await self._request_approval(proposal, change, within_s=within_s)
         result = await commit()
         if not any(isinstance(outcome, Rejected) for outcome in result.outcomes):
             await self._record(proposal.actor, change, index=result.index, within_s=within_s)
@@ -112,6 +126,34 @@ class PromotionGate:
         packages = [await self._package(proposal, item) for item in content.new_versions]
         await self.checker.require(content.environment, rule.checks, packages, proposal.files)
         return rule.checks
+
+    async def _require_replay(self, proposal: Proposal, change: ChangeSet) -> ChangeSet:
+        content = change.content
+        if proposal.is_switch or (change.action == "rollback" and self._only_restores(content)):
+            return change
+        findings = await self._replay.findings(content, proposal.settings, proposal.packages)
+        if findings is None:
+            return change
+        return findings.settle(change, proposal.actor, proposal.accept_replay)
+
+    async def _replay_rollout(
+        self, proposal: Proposal, change: ChangeSet
+    ) -> tuple[ChangeSet, bool]:
+        """Replay a hub's change, and return whether a user of this site must accept the result."""
+        content = change.content
+        # A rollback on the hub arrives as an ordinary deployment.
+        if not requires_replay(proposal.settings) or self._only_restores(content):
+            return change, False
+        requests = self._store.all(content.environment)
+        if any(each.status in OPEN and each.content == content for each in requests):
+            return change, True  # The hub repeats its call until the request is decided.
+        findings = await self._replay.findings(content, proposal.settings, proposal.packages)
+        if findings is None:
+            return change, False
+        return replace(change, replay=findings.summary), not findings.passes
+
+    def _only_restores(self, content: Content) -> bool:
+        return promotion_records.only_restores(self._state(), content)
 
     async def _describe(self, proposal: Proposal, content: Content) -> ChangeSet:
         diff = b""

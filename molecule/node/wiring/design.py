@@ -27,6 +27,24 @@ from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.storage.state_store import StateStore
 
 
+def build_replays(
+    state: Callable[[], ClusterState],
+    ask_worker: AskWorker,
+    sources: SourceQueries,
+    deployed: DeployedFiles,
+    *,
+    records: RecordStore,
+    store: StateStore,
+    limits: Limits,
+) -> Replays:
+    """Return the runner of replays, for the design API or the promotion gate."""
+    tasks = WorkerTasks(ask_worker)
+    candidates = Candidates(
+        state, sources, deployed, ChangeSetStore(records, wall_ms), tasks, limits=limits
+    )
+    return Replays(candidates, store, tasks, lambda: max(state().time_ms, wall_ms()))
+
+
 def build_design_handlers(
     *,
     state: Callable[[], ClusterState],
@@ -42,11 +60,10 @@ def build_design_handlers(
     tasks = WorkerTasks(ask_worker)
     live = LiveTasks(tasks, deployed, state)
     executions = ExecutionQueries(state=state, store=store, page_size_max=1)
-    candidates = Candidates(
-        state, sources, deployed, ChangeSetStore(records, wall_ms), tasks, limits=limits
-    )
     return (
-        Replays(candidates, store, tasks, lambda: max(state().time_ms, wall_ms())),
+        build_replays(
+            state, ask_worker, sources, deployed, records=records, store=store, limits=limits
+        ),
         ComponentQueries(tasks, state),
         EditingActions(tasks, deployed),
         live,

@@ -91,7 +91,7 @@ from molecule.node.tenants.deployment_reviews import DeploymentReviews
 from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.wiring.audit import AuditComponents
 from molecule.node.wiring.connections import build_connection_handlers
-from molecule.node.wiring.design import build_design_handlers
+from molecule.node.wiring.design import build_design_handlers, build_replays
 from molecule.node.wiring.erasure import ErasureComponents
 from molecule.node.wiring.hybrid import HybridComponents
 from molecule.node.wiring.identity import build_identity
@@ -189,6 +189,15 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     sources = _build_sources(deps)
     deployed = DeployedFiles(deps.state, sources)
     tenants = build_tenants(
+        replays=build_replays(
+            deps.state,
+            deps.ask_worker,
+            sources,
+            deployed,
+            records=deps.records,
+            store=deps.store,
+            limits=deps.config.limits,
+        ),
         state=deps.state,
         records=deps.records,
         forwarder=deps.forwarder,

@@ -9,6 +9,8 @@ from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments.promotions import PromotionActions
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design.environment_switches import EnvironmentSwitches
+from molecule.node.design.replay.pages import Replays
+from molecule.node.design.replay.requirement import RequiredReplays
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
@@ -33,12 +35,14 @@ def build_tenants(
     forwarder: Forwarder,
     payloads: PayloadStore,
     sources: SourceQueries,
+    replays: Replays,
     limits: Limits,
 ) -> TenantComponents:
     """Construct this node's components for environments as tenants."""
     store = ChangeSetStore(records, wall_ms)
+    replay = RequiredReplays(replays, state, sources, limits)
     gate = PromotionGate(
-        store=store, forwarder=forwarder, sources=sources, state=state, limits=limits
+        store=store, forwarder=forwarder, sources=sources, state=state, replay=replay, limits=limits
     )
     return TenantComponents(
         gate,
@@ -52,6 +56,7 @@ def build_tenants(
                 payloads=payloads,
                 sources=sources,
                 state=state,
+                replay=replay,
                 limits=limits,
             ),
         ),

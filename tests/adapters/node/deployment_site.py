@@ -14,6 +14,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.wiring.design import build_replays
 from molecule.node.wiring.quotas_and_promotions import build_tenants
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
@@ -64,6 +65,15 @@ class Site:
         self.records = RecordStore(lambda: node.state, node.forwarder, wall_ms)
         self.deployed = DeployedFiles(lambda: node.state, self.sources)
         self.tenants = build_tenants(
+            replays=build_replays(
+                lambda: node.state,
+                node.ask_worker,
+                self.sources,
+                self.deployed,
+                records=self.records,
+                store=node.store,
+                limits=node.limits,
+            ),
             state=lambda: node.state,
             records=self.records,
             forwarder=node.forwarder,

@@ -39,7 +39,7 @@ _ARGUMENTS: Final = (
     *("node", "dead", "role", "subject", "process", "permissions", "lifetime_ms", "disabled"),
     *("keep_overrides", "key_name", "kept_ms", "documents_kept_ms"),
     *("members_added", "members_removed", "table", "tables", "columns"),
-    *("on_conflict", "choices", "overwrite", "remove_needed"),
+    *("on_conflict", "choices", "overwrite", "remove_needed", "accept_replay"),
 )
 _POLICY_PERMISSIONS: Final = (
     "environment.",
@@ -147,7 +147,7 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     if operation in _LIVE_OPERATIONS and (step := call.arguments.get("options", {}).get("step")):
         details["step"] = _text(step)
     if operation in _SWITCH_OPERATIONS:
-        switches = ("kind", "record_documents", "draft_writes")
+        switches = ("kind", "record_documents", "draft_writes", "require_replay")
         details |= {
             name: _text(call.arguments[name]) for name in switches if name in call.arguments
         }

@@ -256,6 +256,7 @@ class Deployer:
             files,
             reply.environment_settings,
             packages,
+            accept_replay=merge.options.get("accept_replay", ""),
         )
         try:
             async with process_tests.saving(merge, self.records, versions, within_s=within_s):

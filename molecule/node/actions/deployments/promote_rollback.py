@@ -73,6 +73,7 @@ class _Activation:
     action: str
     files: Mapping[str, bytes]
     trigger_on: bool | None = None
+    accept_replay: str = ""
 
 
 class VersionActions:
@@ -145,6 +146,7 @@ class VersionActions:
             "promote",
             files or {},
             trigger_on=fields.get("trigger_on"),
+            accept_replay=fields.get("accept_replay", ""),
         )
         _check_expected_version(activation, fields)
         merge = self._deployer.start_merge(actor, target, fields)
@@ -217,7 +219,13 @@ class VersionActions:
         version_permissions.require_version_choice(actor, state, resource, version.id)
         reason = change_reason.read(fields, self._limits)
         activation = _Activation(
-            active.environment, version, active, reason, "rollback", files or {}
+            active.environment,
+            version,
+            active,
+            reason,
+            "rollback",
+            files or {},
+            accept_replay=fields.get("accept_replay", ""),
         )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
@@ -280,6 +288,7 @@ class VersionActions:
                 commands,
                 activation.reason,
                 activation.files,
+                accept_replay=activation.accept_replay,
             ),
             lambda: self._forwarder.propose_with_retry(
                 commands, within_s=within_s, repeat_unknown=False

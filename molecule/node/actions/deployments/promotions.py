@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
+from typing import Any
 
 from molecule.access import policy
 from molecule.cluster.state.cluster_state import ClusterState
@@ -26,6 +27,7 @@ from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.tenants.change_set_queries import summary
 from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.replay_findings import ReplayCheck
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -40,8 +42,10 @@ class PromotionActions:
         payloads: PayloadStore,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        replay: ReplayCheck,
         limits: Limits,
     ) -> None:
+        self._replay = replay
         self._store = store
         self._forwarder = forwarder
         self._payloads = payloads
@@ -50,9 +54,10 @@ class PromotionActions:
         self._limits = limits
 
     @handles_action(promotions.APPROVE_PROMOTION)
-    async def _approve(self, call: ActionCall[ReasonArguments]) -> View:
+    async def _approve(self, call: ActionCall[promotions.ApprovalArguments]) -> View:
         change, version = self._decision(call, "approved")
         self._check_approval(call.actor, change)
+        change = await self._require_replay(call, change)
         commands = await self._commands(change)
         cluster_capacity.check_commands(self._state(), self._limits, commands)
         # The approval commits first, so that a concurrent rejection and approval cannot both win.
@@ -96,7 +101,7 @@ class PromotionActions:
         await call.wait_until_visible()
         return summary(self._state(), change, list(change.content.processes))
 
-    def _decision(self, call: ActionCall[ReasonArguments], status: Status) -> tuple[ChangeSet, int]:
+    def _decision(self, call: ActionCall[Any], status: Status) -> tuple[ChangeSet, int]:
         """Return the request with the caller's decision, and the version of its record."""
         change, version = self._store.get(call.name)
         for resource in change.content.resources():
@@ -111,6 +116,21 @@ class PromotionActions:
             decision_reason=change_reason.read(call.arguments, self._limits),
         )
         return decided, version
+
+    async def _require_replay(
+        self, call: ActionCall[promotions.ApprovalArguments], change: ChangeSet
+    ) -> ChangeSet:
+        """Replay again, because inputs have arrived since the request."""
+        content = change.content
+        is_interrupted = self._store.get(change.id)[0].status == "approved"
+        restores = promotion_records.only_restores(self._state(), content)
+        if is_interrupted or (change.action == "rollback" and restores):
+            return change
+        settings = self._store.settings(change) if content.changes_settings else b""
+        if (findings := await self._replay.findings(content, settings, {})) is None:
+            return change
+        findings = replace(findings, lifts_requirement=False)  # The author has asked for that.
+        return findings.settle(change, call.actor, call.arguments.get("accept_replay", ""))
 
     def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
         if actor.person == change.person:

@@ -70,6 +70,8 @@ class Replays:
         else:
             window_ms, limit = fields.get("window_ms", WINDOW_MS), fields.get("limit", LIMIT)
             progress = await self._start(comparison, window_ms, limit)
+            if only := fields.get("execution"):
+                progress.only, progress.total = frozenset([only]), 1
         if progress.digest != comparison.digest:
             raise Conflict("one of the two versions changed during the replay: start it again")
         # The summary and the cursor name fields, and no response filter can remove them there.
@@ -77,6 +79,8 @@ class Replays:
             call.actor, READ_PAYLOADS, Resource(comparison.environment, call.name)
         )
         examples = await self._advance(comparison, progress, has_details=has_details)
+        if not fields.get("values", True):
+            examples = [{**example, "differences": []} for example in examples]
         return _page(comparison, progress, examples)
 
     @handles_action(REPLAY_TEST_CASE)
@@ -179,6 +183,7 @@ def _query(comparison: Comparison, progress: Progress) -> HistoryQuery:
         environment=comparison.environment,
         ended_from_ms=progress.since_ms,
         ended_to_ms=progress.until_ms,
+        only=progress.only,
     )
 
 

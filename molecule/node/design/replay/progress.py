@@ -24,6 +24,7 @@ class Progress(BaseModel):
     """The position and the totals of a replay."""
 
     digest: str
+    only: frozenset[str] | None = Field(None, max_length=1)
     since_ms: int = Field(ge=0, lt=2**53)
     until_ms: int = Field(ge=0, lt=2**53)
     total: NonNegativeInt = 0
