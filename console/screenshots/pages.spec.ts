@@ -2,6 +2,7 @@
 
 import type { Page } from "@playwright/test";
 import { control, expect, visitPages } from "../e2e/fixtures";
+import { prefixedDraft, runOrders } from "../e2e/jobs/skuTrap";
 import { test } from "./camera";
 import { DRAFT } from "./draft";
 
@@ -69,6 +70,16 @@ test("designer and mapper", async ({ page, open, api, capture }) => {
   await button(page, "Open data mapper").click();
   await expect(page.getByLabel("Mapped document")).toContainText("INV-10452");
   await capture("mapper", ["light"]);
+});
+
+test("replay", async ({ page, open, api, capture }) => {
+  await runOrders((path, body) => api("POST", path, body), "dev", test.info().outputPath("orders"));
+  await open("admin", `/drafts/${(await api("POST", "/drafts", prefixedDraft("dev"))).id}`);
+  await button(page, "Deploy").click();
+  const example = page.getByRole("dialog").getByRole("listitem").filter({ hasText: "SO-1008" });
+  await example.getByRole("button", { name: "Reveal values" }).click();
+  await expect(example).toContainText("EU-JAR");
+  await capture("replay", ["light"]);
 });
 
 test("sign-in @all", async ({ page, capture }) => {

@@ -117,6 +117,7 @@ async def run(root):
             "url": started.cluster.files.nodes[0].url,
             "context": str(root / "cluster" / cluster_folder.CONTEXT_FILE),
             "systems": await showcase.serve(stack, application),
+            "adminToken": started.cluster.files.token,
             "apiKey": API_KEY,
             "folder": str(folder),
             "database": {"port": database.port, "password": postgresql_server.PASSWORD},

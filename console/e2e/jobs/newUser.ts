@@ -11,6 +11,7 @@ export interface EmptyCluster {
   context: string;
   /** The address of the mock API, below `/api`, and of `/control`. */
   systems: string;
+  adminToken: string;
   apiKey: string;
   folder: string;
   database: { port: number; password: string };

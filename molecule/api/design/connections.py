@@ -12,6 +12,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
 from molecule.api.routes.credentials import SetShape
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
+from molecule.api.schemas.environment_policies import AcceptanceBody
 from molecule.api.schemas.merges import EditBody
 from molecule.model.errors import LimitExceeded
 from molecule.model.network.connection_stages import ConnectionStage
@@ -36,7 +37,7 @@ class ConnectionFilesBody(ClosedModel):
     )
 
 
-class DeployConnectionBody(ConnectionFilesBody, EditBody):
+class DeployConnectionBody(ConnectionFilesBody, EditBody, AcceptanceBody):
     """A connection to add or change."""
 
     is_new: bool = Field(default=False, description="Refuse to replace an existing connection.")

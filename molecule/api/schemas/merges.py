@@ -4,11 +4,10 @@ from typing import Literal
 
 from pydantic import Field
 
-from molecule.api.schemas.base_models import OpenShape
-from molecule.api.schemas.environment_policies import AcceptanceBody
+from molecule.api.schemas.base_models import Body, OpenShape
 
 
-class ChoicesBody(AcceptanceBody):
+class ChoicesBody(Body):
     """How to treat the changes that others have deployed since the request's base."""
 
     choices: dict[str, Literal["mine", "theirs"]] | None = Field(

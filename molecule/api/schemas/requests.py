@@ -563,7 +563,7 @@ class ResolveBody(Body):
         return self
 
 
-class ApplyBody(DraftBaseBody):
+class ApplyBody(DraftBaseBody, AcceptanceBody):
     """The files of a process repository, by path relative to its root."""
 
     files: dict[str, str | FileInBase64] = Field(min_length=1)

@@ -156,7 +156,7 @@ export function ExecutionPicker({ onLoad }: Props) {
                   {Object.values(track)[0] ?? id}
                 </span>
                 <small>
-                  <Time ms={accepted_at_ms} />
+                  {environment} · <Time ms={accepted_at_ms} />
                 </small>
                 <StateBadge state={state} />
               </Button>

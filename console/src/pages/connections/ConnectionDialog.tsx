@@ -10,6 +10,7 @@ import type { Connection } from "@/pages/design/draft/connections";
 import { environmentPath, fieldsAt } from "@/pages/design/files";
 import type { Files } from "@/pages/design/files";
 import { ensureEnvironment } from "@/pages/environments/NewEnvironment";
+import { useAcceptance } from "@/pages/design/replay/useAcceptance";
 import { Dialog, ErrorNotice, Loaded, Loading, Notice, Select, toast } from "@/ui";
 import { formatList } from "@/ui/format";
 import { useDependencies } from "./dependencies";
@@ -47,6 +48,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
   const [base, setBase] = useState<Files>();
   if (name && !base && findConnection(files, environment, name)) setBase(files);
   const merge = useMergeOnSave(environment);
+  const replay = useAcceptance(environment);
   const existing = name ? findConnection(base ?? {}, environment, name) : undefined;
   const dependencies = useDependencies(name ? environment : "");
   const users = dependencies.uses
@@ -66,10 +68,18 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
       await ensureEnvironment(environment);
     try {
       const { warnings } = await merge.send((choices) =>
-        request("put", "/connections/{environment}/{connection}", {
-          path: { environment, connection: connection.name },
-          body: { files: { ...changed, ...fixed }, is_new: !name, base_files, ...choices },
-        }),
+        replay.send((acceptance) =>
+          request("put", "/connections/{environment}/{connection}", {
+            path: { environment, connection: connection.name },
+            body: {
+              files: { ...changed, ...fixed },
+              is_new: !name,
+              base_files,
+              ...choices,
+              ...acceptance,
+            },
+          }),
+        ),
       );
       toast(`Saved ${connection.name} in ${environment}.`);
       if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
@@ -101,6 +111,7 @@ export default function ConnectionDialog({ name, onClose, ...props }: Props) {
         <Notice>This environment requires approval. Another user reviews the change first.</Notice>
       )}
       {merge.notice}
+      {replay.notice}
       <Loaded query={components}>
         {(catalog) =>
           environments.isLoading || (name && (read.isLoading || dependencies.isLoading)) ? (

@@ -1,5 +1,6 @@
 /** Read and change the test cases in a draft's files. */
 
+import type { Schema } from "@/api/client";
 import { isFields } from "@/process/document";
 import type { Fields } from "@/process/document";
 import { deleteValue, setValue } from "@/process/edit";
@@ -32,6 +33,21 @@ export function withCase(files: Files, process: string, fields: { name: string }
   const index = cases.find(({ name }) => name === fields.name)?.index ?? cases.length;
   const text = files[file] ?? setValue("", ["process"], process);
   return { ...files, [file]: setValue(text, ["cases", index], fields) };
+}
+
+/** Add a test case that the server has built from an execution. */
+export function withBuiltCase(files: Files, built: Schema<"ExecutionTestCase">): Files {
+  return findFile(files, "tests", built.process)
+    ? withCase(files, built.process, built.case)
+    : { ...files, [built.file]: built.text };
+}
+
+export function withExpectation(files: Files, { file, index }: TestCase, expect: unknown): Files {
+  return { ...files, [file]: setValue(files[file] ?? "", ["cases", index, "expect"], expect) };
+}
+
+export function withoutTests(files: Files): Files {
+  return Object.fromEntries(Object.entries(files).filter(([path]) => !path.startsWith("tests/")));
 }
 
 export function withoutCase(files: Files, { file, index }: TestCase): Files {

@@ -4,7 +4,9 @@ import { request } from "@/api/client";
 import { useRead } from "@/api/queries";
 import { useCaller } from "@/app/session";
 import { ActionButton, Badge, Card, DataTable, Facts, Loaded, Notice, Page, Time } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
 import { Subject } from "@/ui/Subject";
+import { ApproveDialog } from "./ApproveDialog";
 import { ChangeStatus, describeChange, VersionChange } from "./changes";
 import type { Change } from "./changes";
 import { Review } from "./review/Review";
@@ -77,6 +79,10 @@ function Summary({ change }: { change: Change }) {
             ) : (
               "None required"
             ),
+            ...(change.replay && { Replay: change.replay }),
+            ...(change.replay_accepted_by && {
+              "Replay accepted by": <Subject name={change.replay_accepted_by} />,
+            }),
             Settings: change.changes_settings ? "Changed" : "Unchanged",
             "Decided by": decided_by && <Subject name={decided_by} />,
             Decided: decided_by && <Time ms={change.decided_at_ms} />,
@@ -116,7 +122,7 @@ function Decisions({ change }: { change: Change }) {
   const { environment, author, status, processes } = change;
   const isOwn = useCaller().subject === author;
   const process = processes.length === 1 ? processes[0]?.process : undefined;
-  const decision = (verb: "approve" | "reject" | "withdraw") => ({
+  const decision = (verb: "reject" | "withdraw") => ({
     need: { permission: `promotion.${verb}`, environment, process },
     run: (reason: string) =>
       request("post", `/promotions/{promotion}/${verb}`, {
@@ -148,18 +154,15 @@ function Decisions({ change }: { change: Change }) {
           done="The request is rejected."
         />
       )}
-      <ActionButton
-        {...decision("approve")}
+      <DialogButton
+        need={{ permission: "promotion.approve", environment, process }}
         variant="primary"
         icon={Check}
         disabledReason={obstacle}
-        label="Approve"
-        confirm="Approve and deploy"
-        title="Approve this request?"
-        done={`Deployed to ${environment}.`}
+        dialog={(onClose) => <ApproveDialog {...{ change, onClose }} />}
       >
-        <p>Approving deploys exactly this diff to {environment} now.</p>
-      </ActionButton>
+        Approve
+      </DialogButton>
     </>
   );
 }

@@ -2,6 +2,9 @@ import { useState } from "react";
 import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { ApiError } from "@/api/client";
+import type { Acceptance } from "@/pages/design/replay/useAcceptance";
+import { useReplay } from "@/pages/design/replay/useReplay";
+import type { ReplayedChange } from "@/pages/design/replay/useReplay";
 import { ActionDialog, Field, Notice, toast } from "@/ui";
 
 type Files = Record<string, { base64: string }>;
@@ -16,7 +19,9 @@ interface Props<Result> {
   maySkipRule?: boolean;
   isBlocked?: boolean;
   clearsErrorOnEdit?: boolean;
-  run: (reason: string, tests: Files) => Promise<Result>;
+  run: (reason: string, tests: Files, acceptance: Acceptance) => Promise<Result>;
+  /** The change to replay on past inputs while the dialog is open. */
+  change?: ReplayedChange;
   onClose: () => void;
   children: ReactNode;
 }
@@ -39,13 +44,15 @@ export function approvalHref(error: unknown): string {
 
 /** Confirm a deployment. If it needs approval, open the promotion request that it created. */
 export function DeployDialog<Result extends { warnings: string[] }>(props: Props<Result>) {
-  const { rule, maySkipRule, run, done, children, ...dialog } = props;
+  const { rule, maySkipRule, run, done, change, children, ...dialog } = props;
   const [, navigate] = useLocation();
   const [tests, setTests] = useState<File[]>([]);
+  const replay = useReplay(change);
   const needsApproval = rule.includes("approval") && !maySkipRule;
   const deploy = async (reason: string) => {
     try {
-      const result = await run(reason, await encodeTests(tests));
+      const files = await encodeTests(tests);
+      const result = await replay.send((acceptance) => run(reason, files, acceptance));
       const { warnings } = result;
       if (warnings.length) toast(`Warning: ${warnings.join("; ")}`, "danger");
       return typeof done === "string" ? done : done(result);
@@ -58,10 +65,12 @@ export function DeployDialog<Result extends { warnings: string[] }>(props: Props
     <ActionDialog
       {...dialog}
       size="wide"
+      isBlocked={dialog.isBlocked || replay.isBlocked}
       confirm={needsApproval ? "Request approval" : undefined}
       run={deploy}
       done={(message) => message}
     >
+      {replay.results}
       {children}
       {rule.includes("tests") && (
         <Field
@@ -82,6 +91,7 @@ export function DeployDialog<Result extends { warnings: string[] }>(props: Props
       {needsApproval && (
         <Notice>This environment requires approval. Another user reviews the change first.</Notice>
       )}
+      {replay.consent}
     </ActionDialog>
   );
 }

@@ -18,6 +18,11 @@ const SWITCHES = [
     label: "Allow writes from drafts",
     meaning: "A designer can send a step’s request for real, after reviewing it.",
   },
+  {
+    name: "require_replay",
+    label: "Require replay",
+    meaning: "Each change runs on recent inputs first, and a user must accept any difference.",
+  },
 ] as const;
 
 type Switch = (typeof SWITCHES)[number];
@@ -70,7 +75,7 @@ export function SwitchesCard({ environment }: { environment: string }) {
             <SwitchRow
               key={each.name}
               {...each}
-              isOn={switches[each.name]}
+              isOn={Boolean(switches[each.name])}
               note={each.name === "record_documents" ? note : undefined}
               button={{
                 need: { permission: "process.apply", environment },

@@ -95,9 +95,15 @@ export function ReplaceDialog({ environment, path, name, onClose, ...props }: Pr
       {...{ title, rule, onClose }}
       label="Deploy"
       done={`Replaced ${path} in ${environment}.`}
-      run={async (reason, tests) => {
+      change={{
+        candidate: { environment, files, base_files },
+        subjects: (plan?.processes ?? [])
+          .filter(({ change }) => change !== "unchanged")
+          .map(({ process, active_version }) => ({ process, edits: active_version })),
+      }}
+      run={async (reason, tests, acceptance) => {
         const { warnings } = await merge.send((choices) => {
-          const body = { files: { ...files, ...tests }, base_files, ...choices };
+          const body = { files: { ...files, ...tests }, base_files, ...choices, ...acceptance };
           return request("post", "/apply", { query, body, reason });
         });
         return { warnings: warnings.filter(isAboutTable) };

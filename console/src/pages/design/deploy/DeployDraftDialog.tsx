@@ -11,7 +11,10 @@ import type { Workspace } from "../draft/workspace";
 import { FilesWarning } from "../FilesWarning";
 import { Findings } from "../Findings";
 import type { Finding } from "../Findings";
+import type { Acceptance } from "../replay/useAcceptance";
+import type { ReplayedChange } from "../replay/useReplay";
 import type { SampleData } from "../sampleData";
+import { withBuiltCase, withoutTests } from "../testCases";
 import { DeployedDialog } from "./DeployedDialog";
 import { FirstPlan } from "./FirstPlan";
 import { Plan } from "./Plan";
@@ -139,7 +142,16 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
     Boolean(plan.conflicts?.length) ||
     (shared.processes.length > 0 && !changesOthers);
 
-  async function deploy(reason: string) {
+  const change: ReplayedChange = {
+    candidate: { environment, files: withoutTests({ ...files, ...plan.merged_files }) },
+    subjects:
+      active && (version !== active || plan.settings.length) && !plan.conflicts?.length
+        ? [{ process }]
+        : [],
+    saveTest: (built) => edit(({ files }) => ({ files: withBuiltCase(files, built) })),
+  };
+
+  async function deploy(reason: string, _tests: unknown, acceptance: Acceptance) {
     const paths = plan?.version_paths ?? [];
     if (plan?.needs_approval) {
       const requestedBase = baseAfterDeploying(workspace, paths);
@@ -148,7 +160,11 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
       }));
     }
     const expecting = { ...query, instead_of: active || "none" };
-    await request("post", "/apply", { query: expecting, body, reason }).catch((error) => {
+    await request("post", "/apply", {
+      query: expecting,
+      body: { ...body, ...acceptance },
+      reason,
+    }).catch((error) => {
       if (error instanceof ApiError && error.problem.code === "conflict") void planning.refetch();
       throw error;
     });
@@ -163,7 +179,7 @@ function ReviewDialog(props: Props & { onFirstDeployment: () => void }) {
 
   return (
     <DeployDialog
-      {...{ title, onClose }}
+      {...{ title, change, onClose }}
       label="Deploy"
       done={`${process} is deployed in ${environment}.`}
       rule={plan.needs_approval ? ["approval"] : []}

@@ -32,6 +32,13 @@ export function usePromotionPlan(source: Deployment, target = "", replaced?: str
   const hasConflicts = Boolean(plan?.conflicts?.length);
   const failures = plan?.failing_tests ?? [];
   return {
+    change: {
+      candidate: { environment: target, from_environment: source.environment, ...merge.body },
+      subjects:
+        replaced && !planning.isLoading && !planning.isPlaceholderData && !hasConflicts
+          ? [{ process, version }]
+          : [],
+    },
     body: { ...merge.body, saved_tests: plan?.has_tests || undefined },
     hasTests: Boolean(plan?.has_tests),
     isBlocked: planning.isLoading || planning.isPlaceholderData || hasConflicts,

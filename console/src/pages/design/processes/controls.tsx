@@ -104,7 +104,9 @@ export function TriggerSwitch({ deployment, files }: Props & { files: Record<str
           label={`Switch ${position}`}
           done={`The trigger is ${position}.`}
           rule={[]}
-          run={(reason) => request("post", "/apply", { query, body: { files }, reason })}
+          run={(reason, _, acceptance) =>
+            request("post", "/apply", { query, body: { files, ...acceptance }, reason })
+          }
           onClose={close}
         >
           <p>

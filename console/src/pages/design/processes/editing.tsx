@@ -13,7 +13,7 @@ import { formatInstant, formatList } from "@/ui/format";
 import { findFile } from "../files";
 import { FilesWarning } from "../FilesWarning";
 import { sampleDataOfCase } from "../sampleData";
-import { withCase } from "../testCases";
+import { withBuiltCase } from "../testCases";
 import { DraftTable } from "./DraftTable";
 import type { Deployment } from "./status";
 
@@ -92,7 +92,28 @@ export function EditButton({ deployment }: { deployment: Deployment }) {
   );
 }
 
-function describeCase({ assumed, reproduces }: Schema<"ExecutionTestCase">): string {
+/** Save a test case in the chosen draft, or else in a new draft of `version`. Returns its ID. */
+export async function addToDraft(
+  scope: Scope,
+  version: string,
+  built: Schema<"ExecutionTestCase">,
+  chosen = "",
+) {
+  let id = chosen;
+  if (!id) {
+    const draft = await draftOf(scope, version);
+    const body = { ...draft, sample_data: sampleDataOfCase(built.case) };
+    ({ id } = await request("post", "/drafts", { body }));
+  }
+  // Even a new draft may have tests, because it gets those of the deployed process.
+  const path = { draft: id };
+  const draft = await request("get", "/drafts/{draft}", { path, query: { fresh: true } });
+  const files = withBuiltCase(draft.files, built);
+  await request("put", "/drafts/{draft}", { path, body: { revision: draft.revision, files } });
+  return id;
+}
+
+export function describeCase({ assumed, reproduces }: Schema<"ExecutionTestCase">): string {
   const examples = `Responses are not recorded, so it uses examples for ${formatList(assumed)}.`;
   return [
     "The test case was saved.",
@@ -122,19 +143,7 @@ export function TestFromDialog({ execution, deployment, onClose, ...scope }: Tes
         `This is an execution of ${built.process}. Open it and try again from there.`,
       );
     }
-    let id = chosen;
-    if (!id) {
-      const draft = await draftOf(scope, deployment?.version ?? built.version);
-      const body = { ...draft, sample_data: sampleDataOfCase(built.case) };
-      ({ id } = await request("post", "/drafts", { body }));
-    }
-    // Even a new draft may have tests, because it gets those of the deployed process.
-    const path = { draft: id };
-    const draft = await request("get", "/drafts/{draft}", { path, query: { fresh: true } });
-    const files = findFile(draft.files, "tests", scope.process)
-      ? withCase(draft.files, scope.process, built.case)
-      : { ...draft.files, [built.file]: built.text };
-    await request("put", "/drafts/{draft}", { path, body: { revision: draft.revision, files } });
+    const id = await addToDraft(scope, deployment?.version ?? built.version, built, chosen);
     toast(describeCase(built));
     navigate(`/drafts/${id}?panel=tests`, { replace: true });
   });

@@ -7,7 +7,7 @@ import type { Workspace } from "../draft/workspace";
 import { pathsIn } from "../files";
 import { Findings } from "../Findings";
 import { sampleDataOfCase } from "../sampleData";
-import { listCases, withoutCase } from "../testCases";
+import { listCases, withExpectation, withoutCase } from "../testCases";
 import type { TestCase } from "../testCases";
 import { FormDialog, TestFileDialog } from "./dialogs";
 import styles from "./run.module.css";
@@ -29,6 +29,12 @@ export function Tests({ workspace, runner }: { workspace: Workspace; runner: Run
     setSample(sample);
     runner.remember(rest);
     runner.setPanel("input");
+  }
+
+  function accept(testCase: TestCase, actual: unknown) {
+    const accepted = withExpectation(files, testCase, actual);
+    edit(() => ({ files: accepted }));
+    setTested(accepted);
   }
 
   if (!paths.length) {
@@ -106,6 +112,18 @@ export function Tests({ workspace, runner }: { workspace: Workspace; runner: Run
               Delete
             </DialogButton>
             {result && !result.passed && <pre className="code">{result.problems.join("\n")}</pre>}
+            {result?.actual && (
+              <div className={styles.accept}>
+                <Button
+                  small
+                  need={need}
+                  tooltip="Make this test case expect what the draft does now"
+                  onClick={() => accept(each, result.actual)}
+                >
+                  Accept the new result
+                </Button>
+              </div>
+            )}
           </div>
         );
       })}

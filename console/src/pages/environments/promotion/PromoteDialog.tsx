@@ -59,7 +59,8 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
       isBlocked={plan.isBlocked}
       clearsErrorOnEdit
       onClose={onClose}
-      run={(reason, files) =>
+      change={plan.change}
+      run={(reason, files, acceptance) =>
         request("post", "/processes/{process}/promote", {
           path: { process },
           body: {
@@ -71,6 +72,7 @@ export function PromoteDialog({ source, active, environments, onClose }: Props) 
             reason,
             files,
             ...plan.body,
+            ...acceptance,
           },
         })
           .then(plan.withoutShownWarnings)

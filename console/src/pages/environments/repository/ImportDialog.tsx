@@ -3,6 +3,7 @@ import { FileArchive, FolderOpen } from "lucide-react";
 import { useMemo, useRef, useState } from "react";
 import { ApiError, request } from "@/api/client";
 import { reportOf, useMerge } from "@/pages/design/deploy/useMerge";
+import type { Acceptance } from "@/pages/design/replay/useAcceptance";
 import { Button, Checkbox, Dialog, Loading, Notice, Select } from "@/ui";
 import { plural } from "@/ui/format";
 import { DeployDialog } from "../DeployDialog";
@@ -90,11 +91,15 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
   const shown = JSON.stringify([environment, drift]);
   const isAccepted = drift.length > 0 && accepted === shown;
 
-  async function apply(reason: string) {
+  async function apply(reason: string, _tests: unknown, acceptance: Acceptance) {
     if (JSON.stringify([environment, (await planning.refetch()).data?.drift]) !== shown) {
       throw new Error("The environment has changed in the meantime. Review the plan again.");
     }
-    await request("post", "/apply", { query: { environment }, body, reason });
+    await request("post", "/apply", {
+      query: { environment },
+      body: { ...body, ...acceptance },
+      reason,
+    });
     return { warnings: [] }; // The plan has already shown them.
   }
 
@@ -109,6 +114,17 @@ function Review({ repository, onClose }: { repository: Repository; onClose: () =
         !!plan.conflicts?.length ||
         planning.isFetching ||
         (drift.length > 0 && !isAccepted)
+      }
+      change={
+        plan && {
+          candidate: { environment, ...body, repository: true },
+          subjects: plan.processes
+            .filter(
+              ({ version, active_version: active }) =>
+                active && (version !== active || plan.settings.length),
+            )
+            .map(({ process }) => ({ process })),
+        }
       }
       run={apply}
       onClose={onClose}
