@@ -73,7 +73,7 @@ test("designer and mapper", async ({ page, open, api, capture }) => {
 });
 
 test("replay", async ({ page, open, api, capture }) => {
-  await runOrders((path, body) => api("POST", path, body), "dev", test.info().outputPath("orders"));
+  await runOrders((path, body) => api("POST", path, body), "dev", "/tmp/molecule-orders");
   await open("admin", `/drafts/${(await api("POST", "/drafts", prefixedDraft("dev"))).id}`);
   await button(page, "Deploy").click();
   const example = page.getByRole("dialog").getByRole("listitem").filter({ hasText: "SO-1008" });

@@ -87,7 +87,10 @@ export function Examples({ run, page, saveTest }: { run: Run; page: Page; saveTe
               </div>
               {error && (
                 <p>
-                  {error.step && <code>{error.step}</code>} {error.message}
+                  {error.step &&
+                    !error.message.includes(`step ${error.step}`) &&
+                    `Step ${error.step}: `}
+                  {error.message}
                 </p>
               )}
               {revealed.includes(execution) && <Values {...{ run, page, execution }} />}
