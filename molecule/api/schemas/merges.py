@@ -16,7 +16,11 @@ class ChoicesBody(Body):
     on_conflict: Literal["mine", "theirs"] | None = Field(
         None, description="The side that wins the other conflicts. By default, they give a 409."
     )
-    overwrite: bool | None = Field(None, description="Discard the others' changes.")
+    overwrite: bool | None = Field(
+        None,
+        description="Discard the others' changes. This is the default in language version 1, "
+        "unless the request names a base or settles a conflict.",
+    )
 
 
 class EditBody(ChoicesBody):

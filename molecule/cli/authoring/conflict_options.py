@@ -19,6 +19,8 @@ class ConflictOptions:
     """ID of a conflict that your change wins. Can be repeated."""
     theirs: Annotated[tuple[str, ...], Parameter(negative=())] = ()
     """ID of a conflict that the environment's change wins. Can be repeated."""
+    merge: bool = False
+    """Keep the changes that others made in the environment, as language version 2 does."""
     overwrite: bool = False
     """Discard the changes that others made in the environment, instead of keeping them."""
 
@@ -30,9 +32,16 @@ class ConflictOptions:
                 hint="choose one side",
                 code=ExitCode.WRONG_USAGE,
             )
+        if self.merge and self.overwrite:
+            raise Failure(
+                "--merge contradicts --overwrite",
+                hint="pass one of them",
+                code=ExitCode.WRONG_USAGE,
+            )
         choices = dict.fromkeys(self.mine, "mine") | dict.fromkeys(self.theirs, "theirs")
         fields = {"on_conflict": self.on_conflict, "choices": choices, "overwrite": self.overwrite}
-        return {name: value for name, value in fields.items() if value}
+        used = {name: value for name, value in fields.items() if value}
+        return used | {"overwrite": False} if self.merge else used
 
 
 UNSETTLED: Final = ConflictOptions()

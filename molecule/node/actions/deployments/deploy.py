@@ -185,7 +185,7 @@ class Deployer:
         for any console change that the files lack.
         """
         site_attachment_records.require_unmanaged(self._state(), actor, environment)
-        merge = merge or self.start_merge(actor, environment, {"overwrite": refuse_drift})
+        merge = merge or self.start_merge(actor, environment, {"refuse_drift": refuse_drift})
         is_edit = single is not None or merge.has_base
         reply = await self.build(
             environment,

@@ -1,4 +1,4 @@
-"""An apply with `overwrite` reports the changes made in the console that it replaces."""
+"""An apply reports the changes made in the console that it replaces."""
 
 import pytest
 
@@ -20,12 +20,12 @@ ADDRESS = "connections.desk.base_url"
 async def apply(api, files, query="", status=200):
     model = Applied if status == 200 else None
     url = f"POST apply?environment=dev{query}"
-    return await api(url, {"files": files, "overwrite": True}, status=status, model=model)
+    return await api(url, {"files": files}, status=status, model=model)
 
 
 async def drift(api, files, query=""):
     url = f"POST apply/plan?environment=dev{query}"
-    return (await api(url, {"files": files, "overwrite": True}, model=ApplyPlanShape))["drift"]
+    return (await api(url, {"files": files}, model=ApplyPlanShape))["drift"]
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ async def test_a_console_change_is_drift_until_the_files_contain_it(
     assert await drift(api, REPOSITORY) == []  # The repository may now change it again.
 
 
-async def test_an_overwriting_apply_replaces_and_says_how_to_restore(api):
+async def test_a_plain_apply_replaces_and_says_how_to_restore(api):
     await apply(api, REPOSITORY)
     edited = {"processes/orders.yaml": ORDERS + "# new\n", "environments/dev.yaml": MOVED}
     version = (await apply(api, edited, "&process=orders"))["processes"][0]["version"]

@@ -25,7 +25,7 @@ def render(parts, environment):
     values = ", ".join(f"{name}: {word[name]}" for name in word if name.startswith("value"))
     return {
         "processes/job.yaml": f"""\
-molecule: 1
+molecule: 2
 process: job
 steps:
   - {{id: a, type: map, to: {{key: '"{word["stepa"]}"'}}}}

@@ -21,10 +21,11 @@ process: greet
 cases:
   - {name: Ada, input: [{name: Ada}], expect: {documents: [{greeting: Hello Ada}]}}
 """
-TO_PROD = {"from_environment": "dev", "environment": "prod"}
+TO_PROD = {"from_environment": "dev", "environment": "prod", "overwrite": False}
 
 
 async def apply(api, files, query="", *, to="dev", status=200, **body):
+    body = {"overwrite": False} | body
     return await api(f"POST apply?environment={to}{query}", {"files": files, **body}, status=status)
 
 
@@ -37,7 +38,9 @@ async def test_a_choice_covers_only_the_conflict_that_was_shown_and_is_remembere
     await apply(api, REPOSITORY)
     await apply(api, ORDERS_FILE | {SETTINGS: MOVED}, "&process=orders")
     mine = REPOSITORY | {SETTINGS: DEV.replace("desk.dev", "desk.mine")}
-    plan = await api("POST apply/plan?environment=dev", {"files": mine}, model=ApplyPlanShape)
+    plan = await api(
+        "POST apply/plan?environment=dev", {"files": mine, "overwrite": False}, model=ApplyPlanShape
+    )
     (shown,) = plan["conflicts"]
     assert (shown["name"], shown["theirs"]) == ("connections.desk.base_url", '"https://desk.test"')
 
@@ -46,7 +49,9 @@ async def test_a_choice_covers_only_the_conflict_that_was_shown_and_is_remembere
     (new,) = (await apply(api, mine, status=409, choices={shown["id"]: "mine"}))["conflicts"]
     assert api.node.state.index == index
     await apply(api, mine, choices={new["id"]: "theirs"})
-    assert not (await api("POST apply/plan?environment=dev", {"files": mine}))["changes"]
+    assert not (await api("POST apply/plan?environment=dev", {"files": mine, "overwrite": False}))[
+        "changes"
+    ]
     assert "desk.new" in (await export(api))[SETTINGS]
 
 
@@ -121,7 +126,11 @@ async def test_a_replay_runs_the_merged_version(replaying_api):
     await apply(api, {NAMES: TABLE + "b,Ben\n"}, to="prod", base_files={NAMES: TABLE})
     mine = files | {NAMES: TABLE + "c,Cy\n"}
     await apply(api, mine)
-    changes = (TO_PROD, {"files": mine, "repository": True}, {"files": mine, "base_files": files})
+    changes = (
+        TO_PROD,
+        {"files": mine, "repository": True, "overwrite": False},
+        {"files": mine, "base_files": files},
+    )
     pages = [
         await api("POST processes/greet/replay", {"environment": "prod", **c}) for c in changes
     ]
@@ -161,3 +170,20 @@ async def test_a_promotion_carries_the_tests_and_reports_a_failing_one(api):
     assert failure.startswith("tests/greet.yaml:3 Ada")
     assert "Hi Ada" in failure
     assert (await export(api, "prod"))["tests/greet.yaml"] == CASES
+
+
+@pytest.mark.parametrize("language", [1, 2])
+@pytest.mark.parametrize("promotes", [False, True])
+async def test_only_version_2_merges_by_default(api, language, promotes):
+    files = {
+        path: text.replace("molecule: 1", f"molecule: {language}")
+        for path, text in REPOSITORY.items()
+    } | {"environments/prod.yaml": DEV.replace("dev", "prod")}
+    await apply(api, files, to="prod")
+    await apply(api, {NAMES: TABLE + "b,Ben\n"}, to="prod", base_files={NAMES: TABLE})
+    mine = files | {NAMES: TABLE + "c,Cy\n"}
+    result = await apply(api, mine, to="dev" if promotes else "prod", overwrite=None)
+    if promotes:
+        result = await api("POST processes/greet/promote", TO_PROD | {"overwrite": None})
+    assert ("replace", "kept")[language - 1] in str(result)
+    assert (await export(api, "prod"))[NAMES] == mine[NAMES] + ("", "b,Ben\n")[language - 1]

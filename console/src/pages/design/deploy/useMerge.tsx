@@ -103,7 +103,7 @@ export function useMerge(environment: string) {
   }
 
   return {
-    body: { choices: chosen.length ? choices : undefined, overwrite: overwrite || undefined },
+    body: { choices: chosen.length ? choices : undefined, overwrite },
     show,
   };
 }

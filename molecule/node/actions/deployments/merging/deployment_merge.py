@@ -1,7 +1,7 @@
 """Hold the options and the results of the merges of one deployment request."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -13,8 +13,11 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
+from molecule.definition.process.language_versions import declared_version
 from molecule.definition.resources import three_way_merge
 from molecule.definition.resources.three_way_merge import Contents, Difference
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import Conflict, InvalidProcess
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION, MergeArguments
@@ -93,6 +96,23 @@ class DeploymentMerge:
         """Return a version's package, or empty bytes if it is not stored."""
         stored = self.state().versions.get((ProcessName(process), VersionId(version)))
         return await self.sources.package(stored) if stored else b""
+
+    async def keeps_others(self, packages: Iterable[bytes]) -> bool:
+        """Return whether a repository or a promotion with these packages is merged.
+
+        Pipelines in language version 1 rely on deploying exactly what they send.
+        """
+        if (overwrite := self.options.get("overwrite")) is not None:
+            return not overwrite
+        if self.has_base or self.options.get("on_conflict") or self.options.get("choices"):
+            return True
+        return await asyncio.to_thread(any, map(self._is_version_2, packages))
+
+    def _is_version_2(self, package: bytes) -> bool:
+        content = orjson.loads(package)
+        text = content["files"][content["file"]].encode()
+        root = safe_yaml.load(text, Findings(content["file"], limit=1), self.limits)
+        return root is not None and declared_version(root) != 1
 
     async def combine(
         self, base: Contents, mine: Contents, theirs: Contents, process: str = ""

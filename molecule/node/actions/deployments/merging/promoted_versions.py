@@ -70,6 +70,12 @@ async def merge_version(
     start = version_bases.for_promotion(merge.state(), source, target)
     if start == target.version:
         return None
+    if not await merge.keeps_others([package]):
+        merge.notes.append(
+            f"this replaces changes that were made in {merge.environment}; to keep them, roll back "
+            "and promote with --merge"
+        )
+        return None
     base, theirs = [await merge.package(process, each) for each in (start, target.version)]
     if (files := await versions.merge_files(merge, base, package, theirs)) is None:
         return None

@@ -78,7 +78,9 @@ async def _merge_settings(
     stale = {f"triggers.{process}" for process in built if merge.active(process) is None}
     base = _base({name: marks[name] for name in marks.keys() - stale}, mine, theirs, exported)
     old, new, active = (Contents({}, settings_tree.of_leaves(s)) for s in (base, mine, theirs))
-    result = settings_tree.leaves((await merge.combine(old, new, active)).settings)
+    if base != theirs and await merge.keeps_others([each.package for each in reply.versions]):
+        new = await merge.combine(old, new, active)
+    result = settings_tree.leaves(new.settings)
 
     foreign = [*needed, *(("triggers", each.process) for each in state.deployed_in(environment))]
     foreign = [path for path in foreign if path[0] != "triggers" or path[1] not in built]
@@ -177,6 +179,8 @@ async def _merge_version(
     active = merge.active(process)
     applied = version_bases.of(state, active).applied
     if active is None or active.version in (applied, built.version):
+        return
+    if not await merge.keeps_others([built.package]):
         return
     edits = version_bases.edits_since_apply(state, active)
     start = next((each for each in edits if short_version(each) in exported), applied)
