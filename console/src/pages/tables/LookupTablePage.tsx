@@ -1,5 +1,5 @@
 import { keepPreviousData } from "@tanstack/react-query";
-import { Download, FileSpreadsheet, Pencil, Upload } from "lucide-react";
+import { Download, FileSpreadsheet, Pencil, Undo2, Upload } from "lucide-react";
 import { useMemo } from "react";
 import { useParams } from "wouter";
 import { useRead } from "@/api/queries";
@@ -11,6 +11,7 @@ import { DialogButton } from "@/ui/DialogButton";
 import { download } from "@/ui/download";
 import { formatCount, plural } from "@/ui/format";
 import { ReplaceDialog } from "./ReplaceDialog";
+import { UndoDialog } from "./UndoDialog";
 
 const ROWS_MAX = 500;
 
@@ -49,6 +50,17 @@ export default function LookupTablePage() {
             <Button icon={Download} onClick={() => download(`${table}.csv`, text, "text/csv")}>
               Download
             </Button>
+            {shown && (
+              <DialogButton
+                icon={Undo2}
+                need={{ permission: "process.apply", environment }}
+                dialog={(onClose) => (
+                  <UndoDialog {...{ environment, path, text, onClose }} process={shown.process} />
+                )}
+              >
+                Undo last change
+              </DialogButton>
+            )}
             <DialogButton
               icon={Upload}
               need={{ permission: "process.apply", environment }}

@@ -1,4 +1,4 @@
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { request } from "@/api/client";
 import { useAction } from "@/api/queries";
 import { parseCsv, writeCsv } from "@/designer/lookups/csv";
@@ -8,6 +8,9 @@ import { useMergeOnSave } from "@/pages/design/deploy/useMerge";
 import { DeployDialog } from "@/pages/environments/DeployDialog";
 import { Badge, Dialog, ErrorNotice, Field, Loading, Notice } from "@/ui";
 import { plural } from "@/ui/format";
+import { rowChanges } from "./rowChanges";
+
+const CHANGES_SHOWN_MAX = 10;
 
 interface Props {
   environment: string;
@@ -16,6 +19,8 @@ interface Props {
   text: string;
   /** The table to edit in a grid. Without it, the dialog asks for a file. */
   name?: string;
+  /** Earlier rows to deploy, in place of a file. */
+  restored?: string;
   onClose: () => void;
 }
 
@@ -32,7 +37,7 @@ async function readCsv(source: File | string): Promise<{ text: string; warnings:
 }
 
 /** Deploy the changed rows of a table to each process that uses it, after showing the plan. */
-export function ReplaceDialog({ environment, path, name, onClose, ...props }: Props) {
+export function ReplaceDialog({ environment, path, name, restored, onClose, ...props }: Props) {
   const [base] = useState(props.text);
   const table = name === undefined ? undefined : { name, text: base };
   const base_files = { [path]: base };
@@ -48,8 +53,13 @@ export function ReplaceDialog({ environment, path, name, onClose, ...props }: Pr
       ? undefined
       : await request("post", "/apply/plan", { query, body: { files, base_files } });
     const [was, becomes] = [base, text].map((each) => parseCsv(each).length - 1);
-    return { files, rule, plan, warnings, was: was ?? 0, becomes: becomes ?? 0 };
+    const changes = rowChanges(base, text);
+    return { files, rule, plan, warnings, changes, was: was ?? 0, becomes: becomes ?? 0 };
   });
+  const { mutate: startPlan } = planning;
+  useEffect(() => {
+    if (restored) startPlan(restored);
+  }, [restored, startPlan]);
   const isAboutTable = (warning: string) => warning.includes(path);
   const title = `Replace ${path} in ${environment}`;
   if (!planning.data || planning.data.plan?.changes === false) {
@@ -67,29 +77,31 @@ export function ReplaceDialog({ environment, path, name, onClose, ...props }: Pr
     }
     return (
       <Dialog title={title} onClose={onClose}>
-        <Field
-          label="CSV file"
-          hint="An Excel file works too. You see the plan before anything is deployed."
-        >
-          {(attributes) => (
-            <input
-              {...attributes}
-              type="file"
-              accept=".csv,.xlsx"
-              onChange={({ target: input }) => {
-                if (input.files?.[0]) planning.mutate(input.files[0]);
-                input.value = "";
-              }}
-            />
-          )}
-        </Field>
+        {!restored && (
+          <Field
+            label="CSV file"
+            hint="An Excel file works too. You see the plan before anything is deployed."
+          >
+            {(attributes) => (
+              <input
+                {...attributes}
+                type="file"
+                accept=".csv,.xlsx"
+                onChange={({ target: input }) => {
+                  if (input.files?.[0]) planning.mutate(input.files[0]);
+                  input.value = "";
+                }}
+              />
+            )}
+          </Field>
+        )}
         {planning.isPending && <Loading />}
-        {planning.data && <Notice>This file is the same as the deployed table.</Notice>}
+        {planning.data && <Notice>These rows are already deployed.</Notice>}
         <ErrorNotice error={planning.error} />
       </Dialog>
     );
   }
-  const { files, rule, plan, was, becomes } = planning.data;
+  const { files, rule, plan, changes, was, becomes } = planning.data;
   return (
     <DeployDialog
       {...{ title, rule, onClose }}
@@ -109,9 +121,18 @@ export function ReplaceDialog({ environment, path, name, onClose, ...props }: Pr
         return { warnings: warnings.filter(isAboutTable) };
       }}
     >
+      <ul>
+        {changes.slice(0, CHANGES_SHOWN_MAX).map((change) => (
+          <li key={change}>{change}</li>
+        ))}
+        {changes.length > CHANGES_SHOWN_MAX && (
+          <li>{plural(changes.length - CHANGES_SHOWN_MAX, "more change")}</li>
+        )}
+      </ul>
       <p>
-        The table changes from {plural(was, "row")} to {plural(becomes, "row")}. Each process that
-        uses it gets a new version.
+        {was !== becomes &&
+          `The table changes from ${plural(was, "row")} to ${plural(becomes, "row")}. `}
+        Each process that uses the table gets a new version.
       </p>
       {merge.notice}
       {planning.data.warnings.length > 0 && (

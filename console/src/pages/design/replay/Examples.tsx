@@ -87,6 +87,7 @@ export function Examples({ run, page, saveTest }: { run: Run; page: Page; saveTe
               </div>
               {error && (
                 <p>
+                  {outcome === "fixed" && "Without this change: "}
                   {error.step &&
                     !error.message.includes(`step ${error.step}`) &&
                     `Step ${error.step}: `}
