@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 from cyclopts import Parameter
 
 from molecule.cli.authoring.apply import collect_files
+from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, version_lookup
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
@@ -67,6 +68,7 @@ def replay(
         Parameter(help="The version whose result the saved test expects. Default: active."),
     ] = "active",
     json: Annotated[bool, Parameter(help="The same as --output json.")] = False,
+    conflicts: ConflictOptions = UNSETTLED,
     shared: CommonOptions = SHARED,
 ) -> int:
     """Show what a change would have done to recent executions, without writing anything."""
@@ -79,7 +81,7 @@ def replay(
     with shared.cluster() as cluster:
         environment = environment or _only_environment(cluster, process)
         body = body or {"files": collect_files(file, environment), "repository": True}
-        body |= {"environment": environment, **consent(reads=allow_reads)}
+        body |= {"environment": environment, **consent(reads=allow_reads), **conflicts.body()}
         if save_test:
             side = "baseline" if expect == "active" else "candidate"
             _save_test(cluster, process, body | {"execution": save_test, "expect": side}, file)

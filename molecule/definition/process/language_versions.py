@@ -6,12 +6,16 @@ options. A default therefore acts exactly as if the user had written it.
 Invariant: every version accepts the same settings, and no component learns the version.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Final, Literal
 
 from molecule.component.registry import Component
+from molecule.config import Limits
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 
 RELEASES: Final = {1: "0.1.0", 2: "0.6.0"}
@@ -398,6 +402,14 @@ def declared_version(root: YamlNode) -> int | None:
     if node is None or isinstance(node.value, bool) or node.value not in RELEASES:
         return None
     return int(node.value)
+
+
+def is_after_version_1(content: bytes, limits: Limits) -> bool:
+    """Check a process file's version, without parsing most: a repository may have thousands."""
+    if not re.search(rb"""molecule["']?\s*:\s*[2-9]""", content):
+        return False
+    root = safe_yaml.load(content, Findings("", limit=1), limits)
+    return root is not None and (declared_version(root) or 1) > 1
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,16 +6,13 @@ can still redeploy and remove processes. Environments that run only at sites do 
 Release 0.5.0 had no such limits, so a default limit refuses only files with language version 2.
 """
 
-import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.definition.process.language_versions import declared_version
+from molecule.definition.process.language_versions import is_after_version_1
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
-from molecule.definition.syntax import safe_yaml
-from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import LimitExceeded
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as c
@@ -23,8 +20,6 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _PROCESSES_DEFAULT: Final = 20_000
 _TRIGGERS_DEFAULT: Final = 12_000
-_VERSION_2: Final = re.compile(rb"""molecule["']?\s*:\s*2""")
-"""Selects the files that are worth parsing, because a repository may have thousands."""
 _Deployed = dict[tuple[str, str], bool]
 """Whether each deployed process has an enabled trigger that runs in a worker."""
 
@@ -139,13 +134,10 @@ def _check_processes(limits: Limits, before: int, after: int, files: Mapping[str
 
 
 def _is_enforced(configured: int | None, files: Mapping[str, bytes], limits: Limits) -> bool:
-    roots = (
-        safe_yaml.load(content, Findings(path, limit=1), limits)
-        for path, content in files.items()
-        if path.startswith("processes/") and path.endswith(".yaml") and _VERSION_2.search(content)
-    )
     return configured is not None or any(
-        root and (declared_version(root) or 1) > 1 for root in roots
+        is_after_version_1(content, limits)
+        for path, content in files.items()
+        if path.startswith("processes/") and path.endswith(".yaml")
     )
 
 

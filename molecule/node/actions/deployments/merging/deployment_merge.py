@@ -13,11 +13,9 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
-from molecule.definition.process.language_versions import declared_version
+from molecule.definition.process.language_versions import is_after_version_1
 from molecule.definition.resources import three_way_merge
 from molecule.definition.resources.three_way_merge import Contents, Difference
-from molecule.definition.syntax import safe_yaml
-from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import Conflict, InvalidProcess
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION, MergeArguments
@@ -110,9 +108,7 @@ class DeploymentMerge:
 
     def _is_version_2(self, package: bytes) -> bool:
         content = orjson.loads(package)
-        text = content["files"][content["file"]].encode()
-        root = safe_yaml.load(text, Findings(content["file"], limit=1), self.limits)
-        return root is not None and declared_version(root) != 1
+        return is_after_version_1(content["files"][content["file"]].encode(), self.limits)
 
     async def combine(
         self, base: Contents, mine: Contents, theirs: Contents, process: str = ""
