@@ -50,9 +50,13 @@ class RequiredReplays:
         # The gateway waits for `worker_reply_ms_max`, of which the tests may take three quarters.
         until_s = asyncio.get_running_loop().time() + self.limits.worker_reply_ms_max / 4_000
         digests, results, totals = [], [], Counter[str]()
-        async for comparison in self._comparisons(content, current, settings, packages):
+        comparisons = [one async for one in self._comparisons(content, current, settings, packages)]
+        for comparison in comparisons:
             digests.append(await asyncio.to_thread(_digest_of, comparison))
-            results.append(await self._replay(comparison, until_s, totals))
+            # One large load must not take the time of all later processes.
+            halfway_s = (asyncio.get_running_loop().time() + until_s) / 2
+            own_until_s = until_s if comparison is comparisons[-1] else halfway_s
+            results.append(await self._replay(comparison, own_until_s, totals))
         if baseline != self._baseline(content) or outdated_part(self.state(), content):
             raise Conflict(f"{content.environment} changed during the replay: try again")
         combined = hashlib.sha256("".join([content.settings, *digests]).encode()).hexdigest()

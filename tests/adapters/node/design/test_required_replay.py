@@ -1,5 +1,6 @@
 """An environment with `require_replay` deploys a difference only after a user accepts it."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -156,3 +157,17 @@ async def test_a_failing_test_offers_its_new_result(api, name):
         "cases"
     ]
     assert result["actual"] == {"state": "COMPLETED", name: [{"total": 7, "rate": "19"}]}
+
+
+async def test_a_process_leaves_time_for_the_later_ones(node, monkeypatch):
+    other = {"processes/load.yaml": FILES[PROCESS].replace("job", "load")}
+    await node.deploy(FILES | other)
+    verdict, deadlines = Replays.verdict, {}
+
+    async def record(self, comparison, *, within_s, **selection):
+        deadlines[comparison.process] = asyncio.get_running_loop().time() + within_s
+        return await verdict(self, comparison, within_s=within_s, **selection)
+
+    monkeypatch.setattr(Replays, "verdict", record)
+    await node.refused(APPLY, node.change())
+    assert deadlines["job"] + 1 < deadlines["load"]
