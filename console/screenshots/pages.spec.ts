@@ -37,7 +37,7 @@ async function captureTabs(page: Page, capture: (name: string) => Promise<void>,
 test("overview and environments", async ({ page, open, capture }) => {
   await open("admin", "/");
   await control("orders", { count: 20, delay_ms: 6_000 });
-  await expect(page.getByText(/^[1-9]\d* of 32 slots/)).toHaveCount(3);
+  await expect(page.getByText(/^[1-9]\d* of \d+ slots/)).toHaveCount(3);
   await capture("overview", ["light"]);
   await page.goto("/environments");
   await capture("environments", ["light"]);
