@@ -1,7 +1,7 @@
 """Check that the resource usage of a long run levels off."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from statistics import median, quantiles
+from collections.abc import Iterator, Mapping, Sequence
+from statistics import median
 from typing import Final
 
 MINUTES_MIN: Final = 30
@@ -21,13 +21,12 @@ def violations(node: str, samples: Sequence[Mapping[str, float]]) -> Iterator[st
     """Compare the last third of the samples with the middle third. The first is the warm-up."""
     third = len(samples) // 3
     for resource, noise in _NOISE.items():
-        level = _lower_quartile if resource == "descriptors" else median
-        before = level(sample[resource] for sample in samples[third:-third])
-        after = level(sample[resource] for sample in samples[-third:])
+        middle, last = (
+            [sample[resource] for sample in part]
+            for part in (samples[third:-third], samples[-third:])
+        )
+        # Each on-demand worker adds descriptors, so only the lowest count shows a leak.
+        level = min if resource == "descriptors" else median
+        before, after = level(middle), level(last)
         if after - before > max(noise, before * _RELATIVE_GROWTH_MAX):
             yield f"growth: {resource} of {node} rose from {before:.0f} to {after:.0f}"
-
-
-def _lower_quartile(values: Iterable[float]) -> float:
-    """Return a level that a leak raises, but an occasional on-demand worker does not."""
-    return quantiles(values)[0]

@@ -107,6 +107,12 @@ def test_a_leak_is_found_but_a_warm_up_is_not(resource: str) -> None:
     assert resource in violation
 
 
+def test_a_worker_that_runs_more_often_is_no_leak() -> None:
+    level = dict.fromkeys(resource_growth._NOISE, 150)
+    samples = [level | {"descriptors": 180 if n > 65 else 150} for n in range(90)]
+    assert list(resource_growth.violations("n1", samples)) == []
+
+
 def test_each_death_is_read_once_and_a_planned_stop_is_none(tmp_path: Path) -> None:
     log = tmp_path / "log.jsonl"
     text = '{"msg":"worker_stopped"}\nTraceback\n{"pid":2,"msg":"worker_died"}\n{"msg": "gateway_'
