@@ -11,7 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, parameter_docs
 from molecule.api.schemas.base_models import Shape
-from molecule.api.schemas.environment_policies import ChangeBody, PromotionRuleBody, QuotaBody
+from molecule.api.schemas.environment_policies import ExplainedBody, PromotionRuleBody, QuotaBody
 from molecule.api.schemas.versions import DependencyList
 from molecule.model.errors import InvalidInput
 from molecule.model.operations import environments
@@ -22,7 +22,7 @@ _SHOW: Final = (FRESH,)
 _NEW_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
 
 
-class NewEnvironmentBody(ChangeBody):
+class NewEnvironmentBody(ExplainedBody):
     """An environment to create."""
 
     environment: str
@@ -31,7 +31,7 @@ class NewEnvironmentBody(ChangeBody):
     )
 
 
-class SwitchesBody(ChangeBody):
+class SwitchesBody(ExplainedBody):
     """The switches to turn on or off."""
 
     record_documents: bool | None = None

@@ -10,7 +10,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
 from molecule.api.schemas.base_models import OpenShape, Shape
-from molecule.api.schemas.environment_policies import ChangeBody, PromotionApprovalBody
+from molecule.api.schemas.environment_policies import ChangeBody, ExplainedBody
 from molecule.model.operations import promotions
 
 _Id = Annotated[str, Path(min_length=1, max_length=256)]
@@ -88,27 +88,23 @@ def router(api: ApiContext) -> APIRouter:
         """Show a promotion request or an entry of the deployment history, with its diff."""
         return await api.read(request, promotions.GET_PROMOTION, name=promotion, query=_SHOW)
 
-    @routes.post(
-        "/promotions/{promotion}/approve",
-        **response_docs(ChangeSetShape),
-        openapi_extra=request_body_docs(PromotionApprovalBody),
-    )
+    @routes.post("/promotions/{promotion}/approve", **decision)
     async def approve_promotion(request: Request, promotion: _Id) -> Response:
         """Approve another user's request, which deploys it."""
         operation = promotions.APPROVE_PROMOTION
-        return await api.run_action(request, operation, promotion, model=PromotionApprovalBody)
+        return await api.run_action(request, operation, promotion, model=ChangeBody)
 
     @routes.post("/promotions/{promotion}/reject", **decision)
     async def reject_promotion(request: Request, promotion: _Id) -> Response:
         """Reject a request."""
         operation = promotions.REJECT_PROMOTION
-        return await api.run_action(request, operation, promotion, model=ChangeBody)
+        return await api.run_action(request, operation, promotion, model=ExplainedBody)
 
     @routes.post("/promotions/{promotion}/withdraw", **decision)
     async def withdraw_promotion(request: Request, promotion: _Id) -> Response:
         """Withdraw your own request."""
         operation = promotions.WITHDRAW_PROMOTION
-        return await api.run_action(request, operation, promotion, model=ChangeBody)
+        return await api.run_action(request, operation, promotion, model=ExplainedBody)
 
     @routes.get(
         "/deployments", **response_docs(ChangeSetPage), openapi_extra=parameter_docs(_HISTORY)

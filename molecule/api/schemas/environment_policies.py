@@ -9,7 +9,7 @@ from molecule.api.schemas.base_models import Body
 _Count = Annotated[int, Field(ge=0, le=1_000_000_000)]
 
 
-class ChangeBody(Body):
+class ExplainedBody(Body):
     """A request that carries the reason for a change."""
 
     reason: str = Field("", description="Reason for the change.")
@@ -23,11 +23,11 @@ class AcceptanceBody(Body):
     )
 
 
-class PromotionApprovalBody(ChangeBody, AcceptanceBody):
-    """The approval of a promotion request."""
+class ChangeBody(ExplainedBody, AcceptanceBody):
+    """A decision on a promotion request. Only an approval takes `accept_replay`."""
 
 
-class QuotaBody(ChangeBody):
+class QuotaBody(ExplainedBody):
     """The quotas to change. A quota of 0 is removed."""
 
     running: _Count | None = Field(None, description="Executions that may run at once.")
@@ -37,7 +37,7 @@ class QuotaBody(ChangeBody):
     storage_bytes: int | None = Field(None, ge=0, le=2**53, description="Stored data.")
 
 
-class PromotionRuleBody(ChangeBody):
+class PromotionRuleBody(ExplainedBody):
     """The conditions for deploying to turn on or off."""
 
     approval: bool | None = Field(None, description="A user other than the author approves.")

@@ -7,9 +7,7 @@ Invariant: a part that only one side changed gets that side's value. A part that
 changed differently is a conflict, unless the author has chosen a side.
 """
 
-import csv
 import hashlib
-import io
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -204,10 +202,9 @@ def _comparable_tables(texts: Sequence[str]) -> list[Table]:
 
 def _csv_line(cells: Sequence[str]) -> str:
     # The reader detects the delimiter, so it must not find another one outside quotes.
-    is_ambiguous = any(mark in cell for cell in cells for mark in ";\t|")
-    line = io.StringIO()
-    csv.writer(line, quoting=csv.QUOTE_ALL if is_ambiguous else csv.QUOTE_MINIMAL).writerow(cells)
-    return line.getvalue().removesuffix("\r\n")
+    if any(mark in cell for cell in cells for mark in ',;\t|"\r\n') or not any(cells):
+        cells = ['"' + cell.replace('"', '""') + '"' for cell in cells]
+    return ",".join(cells)
 
 
 def _edits(base: list[str], lines: list[str], *, is_mine: bool) -> Iterator[_Edit]:
