@@ -172,7 +172,8 @@ async def control_everything(relayed: RelayedSite) -> None:
     assert release.json()["code"] == "wrong_state"
     replication = await relayed.send("GET", f"replications/{ENVIRONMENT}/imports")
     assert replication.json()["code"] == "not_found"
-    replayed = await post("processes/fails/replay", from_environment=ENVIRONMENT)
+    failed = await relayed.send("GET", f"executions/{executions['fails']}")
+    replayed = await post("processes/fails/replay", version=failed.json()["version"])
     assert (replayed["done"] > 0, replayed["examples"]) == (True, [])
     first, second = relayed.planted.dead_letters
     assert (await post(f"deadletters/{first}/redrive"))["state"] == "redriven"

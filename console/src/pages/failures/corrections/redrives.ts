@@ -1,7 +1,7 @@
 /** Plan and run the redrive of one corrected row. */
 
 import { request } from "@/api/client";
-import { PARKED, problemCounts, sentence, UNFINISHED } from "@/pages/executions/execution";
+import { PARKED, sentence, UNFINISHED } from "@/pages/executions/execution";
 import type { Consent } from "../Consents";
 
 const POLL_MS = 200;
