@@ -41,6 +41,7 @@ test("a failure links to its table, and an import shows the fix as drift", async
   await expect(page.getByRole("button", { name: "Apply" })).toBeDisabled();
   await expectAccessible(page);
   await page.getByText("Replace 1 change made in the console").click();
+  await page.getByText("Continue although 1 past execution would now fail").click();
   await page.getByRole("button", { name: "Apply" }).click();
   await expect(page.getByText(`The files are applied to ${environment}.`)).toBeVisible();
   const active = await api("GET", `/environments/${environment}/files?fresh=true`);

@@ -20,7 +20,7 @@ def test_every_command_with_a_cluster_client_accepts_a_reason():
             (checked if any("--reason" in each.names for each in arguments) else missing).append(
                 name
             )
-    assert missing == ["pod check", "console"]  # They change nothing themselves.
+    assert sorted(missing) == ["console", "pod check"]  # They change nothing themselves.
     assert {"apply", "credential set", "cluster transfer", "table put"} <= set(checked)
 
 
